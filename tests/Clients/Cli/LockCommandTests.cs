@@ -120,7 +120,9 @@ public sealed class LockCommandTests : IAsyncLifetime
         var begun = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
         var time = new VirtualTime(jumps: false);
         var prompt = new Prompt { Endpoints = _node.Url, Time = time };
-        string[] command = ["cmd", "/c", "echo", ">", begun, "&", "ping", "-n", "9999", "127.0.0.1"];
+
+        // It starts no child, which could outlive the test: only a separate raftctl process has a job object.
+        string[] command = ["cmd", "/c", "echo", ">", begun, .. "& for /l %i in (1,1,2000000000) do @rem".Split(' ')];
 
         var running = prompt.RunAsync(["lock", "jobs", "--owner", "me", "--", .. command]);
         await AppearsAsync(begun);

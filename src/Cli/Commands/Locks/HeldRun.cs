@@ -145,7 +145,15 @@ internal static class HeldRun
     {
         if (OperatingSystem.IsWindows())
         {
-            process.Kill(entireProcessTree: true);
+            try
+            {
+                process.Kill(entireProcessTree: true);
+            }
+            catch (Exception failed) when (failed is AggregateException or ArgumentOutOfRangeException)
+            {
+                // A child denied access, or under Wine had no start time yet. The job kills it when raftctl exits.
+                process.Kill();
+            }
         }
         else
         {
