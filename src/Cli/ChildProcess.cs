@@ -23,4 +23,19 @@ internal static class ChildProcess
         start.StandardErrorEncoding = start.RedirectStandardError ? _utf8 : null;
         return Process.Start(start)!;
     }
+
+    /// <summary>Kills a program and its descendants, and returns false if one of them may still run.</summary>
+    internal static bool TryKillTree(Process process)
+    {
+        try
+        {
+            process.Kill(entireProcessTree: true);
+            return true;
+        }
+        catch (Exception failed) when (failed is AggregateException or ArgumentOutOfRangeException)
+        {
+            // A process belongs to another user, or under Wine had no start time yet.
+            return false;
+        }
+    }
 }

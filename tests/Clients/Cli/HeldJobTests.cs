@@ -91,6 +91,37 @@ public sealed class HeldJobTests
         }
     }
 
+    [Fact, NeedsRoot]
+    public async Task Stopped_conflict_watch_reports_a_command_that_it_may_not_kill()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "needs root on Linux");
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{},"conflicts":"record"}""");
+        await node.SendAsync("PUT", "/v1/tables/t/rows/a", """{"city":"Oslo"}""");
+        await node.SendAsync("PUT", "/v1/tables/t/rows/a", """{"city":"Rome"}""");
+
+        // Without CAP_KILL, root may not kill another user's process, as if the command had used sudo.
+        using var raftctl = StartShell(
+            "exec setpriv --bounding-set=-kill --inh-caps=-kill \"$1\" -e \"$2\" conflict watch t --exec \"$3\" 2>&1",
+            Path.ChangeExtension(UpRun.Program(), null),
+            node.Self.Url.ToString(),
+            "exec setpriv --reuid 1 sh -c 'echo $$ >&2; exec sleep 600 2>&-'"
+        );
+        using var command = Process.GetProcessById(await IdAsync(raftctl));
+        try
+        {
+            using var stop = StartShell($"kill {raftctl.Id}");
+            await raftctl.WaitForExitAsync(Cancellation);
+
+            Assert.Contains("may still run", await raftctl.StandardOutput.ReadToEndAsync(Cancellation));
+            Assert.Equal(ExitCodes.Ok, raftctl.ExitCode);
+        }
+        finally
+        {
+            command.Kill();
+        }
+    }
+
     [Fact]
     public async Task Job_gets_the_bytes_of_a_variable_that_is_not_UTF8()
     {

@@ -83,7 +83,11 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         {
             // The user interrupted, or raftctl lost the lock that makes it the only one to resolve this table's
             // conflicts. So the program must not decide any more.
-            process.Kill(entireProcessTree: true);
+            if (!ChildProcess.TryKillTree(process))
+            {
+                await FailAsync(row, "the command or one of its children could not be killed, and may still run");
+            }
+
             throw;
         }
     }

@@ -145,13 +145,9 @@ internal static class HeldRun
     {
         if (OperatingSystem.IsWindows())
         {
-            try
+            if (!ChildProcess.TryKillTree(process))
             {
-                process.Kill(entireProcessTree: true);
-            }
-            catch (Exception failed) when (failed is AggregateException or ArgumentOutOfRangeException)
-            {
-                // A child denied access, or under Wine had no start time yet. The job kills it when raftctl exits.
+                // The job object kills its children when raftctl exits.
                 process.Kill();
             }
         }
