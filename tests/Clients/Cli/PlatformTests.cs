@@ -245,6 +245,22 @@ public sealed class PlatformTests : IDisposable
         await ExpectAsync(ExitCode.Internal, error, "dotnet", copy, "--node", "n1", "--data", Data);
     }
 
+    [Fact, NeedsRoot]
+    public async Task Restore_by_a_user_without_a_name_reports_and_audits_the_uid()
+    {
+        string[] unnamed = ["unshare", "--map-user=54321"];
+        Assert.SkipUnless(OperatingSystem.IsLinux() && Environment.IsPrivilegedProcess, "needs root on Linux");
+        using var probe = Process.Start(unnamed[0], [.. unnamed[1..], "true"]);
+        await probe.WaitForExitAsync(Cancellation);
+        Assert.SkipUnless(probe.ExitCode == 0, "needs a user namespace");
+        await SaveAsync();
+
+        await ExpectAsync(ExitCode.Ok, "the directory's owner, uid 54321.", [.. unnamed, .. Restore(NodeAssembly)]);
+
+        var audit = await File.ReadAllTextAsync(Path.Combine(Data, "audit.jsonl"), Cancellation);
+        Assert.Contains("\"user\":\"uid 54321\"", audit);
+    }
+
     [Fact, Long]
     public async Task Data_directory_is_created_where_chmod_is_refused()
     {

@@ -6,6 +6,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Core.Auditing;
@@ -213,7 +214,7 @@ internal sealed record AuditAction(string Name, Action<Utf8JsonWriter> By, Actio
             name,
             static json =>
             {
-                json.WriteString("user", Environment.UserName);
+                json.WriteString("user", ProcessUser.Name);
                 json.WriteNumber("pid", Environment.ProcessId);
             },
             parameters

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Security;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
@@ -128,7 +129,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         );
         output.WriteLine(HowToAddNodes);
         output.WriteLine(
-            $"Run it as the directory's owner, {Environment.UserName}. Give every node its options for TLS, tokens "
+            $"Run it as the directory's owner, {ProcessUser.Name}. Give every node its options for TLS, tokens "
                 + "and backups, but no --members."
         );
         output.WriteLine("A test copy must not archive to the same place: it would add a second incarnation there.");
