@@ -15,7 +15,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 COMMITS = {"0.1.0": "3b204d8", "0.2.0": "12b28c8", "0.3.0": "649c68eb", "0.4.0": "a0e37e32", "0.5.0": "c28f3fdb",
-           "0.6.0": "ca73ce6c"}
+           "0.6.0": "ca73ce6c", "0.7.0": "a81680cba"}
 OLDEST, *_, NEWEST = COMMITS
 RELEASES = {version: HERE / version for version in COMMITS}
 ADMIN_TOKEN = "compat-admin-token-0123456789"
@@ -23,7 +23,7 @@ ADMIN_TOKEN = "compat-admin-token-0123456789"
 PORTS = [(24810 + number, 24820 + number) for number in range(1, 5)]
 # Those of 0.2.0: three nodes of the site eu, and one of the site us.
 PORTS_OF_SITES = {name: (24850 + number, 24860 + number) for number, name in enumerate(["e1", "e2", "e3", "u1"], 1)}
-# Those of 0.3.0 to 0.6.0: three voters and up to two learners of the site eu, one node of the site us, and the
+# Those of 0.3.0 to 0.7.0: three voters and up to two learners of the site eu, one node of the site us, and the
 # webhooks' receiver.
 PORTS_WITH_LEARNERS = {
     name: (24870 + number, 24880 + number) for number, name in enumerate(["e1", "e2", "e3", "e4", "e5", "u1"], 1)}
@@ -117,17 +117,22 @@ class Cluster:
                 lines = (self.folder / f"{name}.out").read_text(errors="replace").splitlines()
                 print(f"The log of {name} ends with:", *lines[-10:], sep="\n  ")
 
-    def start(self, name, *options, program=None, settings=NODE_OPTIONS, data=None):
-        """Starts a node on the ports that it had, or on the next ones, and returns its HTTP port once it answers."""
+    def start(self, name, *options, program=None, settings=NODE_OPTIONS, data=None, environment=None, stored_token=None):
+        """Starts a node on the ports that it had, or on the next ones, and returns its HTTP port once it answers.
+
+        With `stored_token`, the node does not get the administrator's token, and is asked with that one.
+        """
+        admin = [] if stored_token else ["--admin-token-file", self.token_file]
         ports = self.all_ports[[*self.processes, name].index(name)]
         with open(self.folder / f"{name}.out", "wb") as log:
             self.processes[name] = subprocess.Popen(
                 [program or self.programs.node, "--node", name, "--data", data or self.folder / name, *addresses(ports),
-                 "--admin-token-file", self.token_file, *settings, *options],
-                env=ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                 *admin, *settings, *options],
+                env=ENVIRONMENT | (environment or {}), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.ports = [http for http, _ in self.all_ports[:len(self.processes)]]
         process = self.processes[name]
-        wait(f"an answer of {name}", lambda: process.poll() is not None or get(ports[0], "/v1/cluster"))
+        token = stored_token or ADMIN_TOKEN
+        wait(f"an answer of {name}", lambda: process.poll() is not None or get(ports[0], "/v1/cluster", token))
         if process.returncode is not None:
             raise Failed(f"{name} ended with {process.returncode}")
         return ports[0]
@@ -169,8 +174,8 @@ def ask(port, method, path, body=None, headers=None):
         connection.close()
 
 
-def get(port, path):
-    status, _, body = ask(port, "GET", path, headers={"Accept": "application/json"})
+def get(port, path, token=ADMIN_TOKEN):
+    status, _, body = ask(port, "GET", path, headers={"Accept": "application/json", "Authorization": f"Bearer {token}"})
     if status != 200:
         raise Failed(f"GET {path} was answered {status}: {body[:300].decode(errors='replace')}")
     return json.loads(body)

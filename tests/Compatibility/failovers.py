@@ -19,8 +19,8 @@ class Failovers(Timelines):
 
     archives = {"e2": "clear"}
 
-    def __init__(self, programs: Programs, folder: Path) -> None:
-        super().__init__(programs, folder, RELEASES["0.6.0"])
+    def __init__(self, programs: Programs, folder: Path, release: Path = RELEASES["0.6.0"]) -> None:
+        super().__init__(programs, folder, release)
 
     def answer(self, question: dict[str, Any]) -> Any:
         port, path, kind = PORTS[question["node"]][0], question["path"], question.get("kind")
@@ -41,13 +41,13 @@ class Failovers(Timelines):
             return {"format": form, "failovers": {one["site"]: one for one in head.get("failovers", [])}}
         return super().answer(question)
 
-    def compare_stored(self, stage: str, directories: dict[str, str]) -> Iterator[str]:
+    def compare_stored(self, stage: str, directories: dict[str, str], *options: str, **start: Any) -> Iterator[str]:
         """Yields the differences of nodes that start on other data directories of the sample."""
         with Cluster(self.programs, self.folder / f"from {stage}", [PORTS[name] for name in directories]) as cluster:
             for name, directory in directories.items():
-                tokens = self.folder / f"{name[0]}-tokens"
-                port = cluster.start(name, "--site-tokens", tokens, data=self.folder / directory, settings=ELECTING)
-            wait("a leader", lambda: get(port, "/v1/kv?limit=1"))
+                tokens, data = self.folder / f"{name[0]}-tokens", self.folder / directory
+                cluster.start(name, "--site-tokens", tokens, *options, data=data, **{"settings": ELECTING} | start)
+            wait("a leader", lambda: all(get(port, "/v1/kv?limit=1") for port in cluster.ports))
             yield from self.compare(stage)
             yield from differences(f"{stage}: clean stops", dict.fromkeys(directories, 0), cluster.stop())
 

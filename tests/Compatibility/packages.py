@@ -7,6 +7,7 @@ from cluster import HERE, Failed, run
 PACKAGES = {
     "RaftCluster.Client": "Client",
     "RaftCluster.Replica": "Replica",
+    "RaftCluster.AspNetCore.DataProtection": "Integrations/DataProtection",
     "RaftCluster.Extensions.Caching": "Integrations/Caching",
     "RaftCluster.Extensions.Configuration": "Integrations/Configuration",
     "DistributedLock.RaftCluster": "Integrations/Locks",

@@ -1,4 +1,4 @@
-"""Looks for the releases' commands, options, exit codes, routes and metrics. A newer version may have more of each."""
+"""Looks for the releases' commands, options, exit codes, defaults, routes and metrics. More of each is fine."""
 import contextlib
 import json
 import re
@@ -73,6 +73,18 @@ def check_api(programs, folder):
             editor.texts()
             wait("all metrics", has_all_metrics)
         yield from missing("metrics", seen)
+
+
+def check_settings(programs, folder):
+    """Yields the defaults of the releases that a node lacks, without a profile and with one."""
+    found = []
+    for profile in ("none", "production"):
+        with Cluster(programs, folder / profile) as cluster:
+            port = cluster.start("n1", "--profile", profile, settings=[])
+            report = wait("the settings", lambda: (node := get(port, "/v1/node"))["settings"] and node)
+            values = report["options"] | {one["name"]: one["value"] for one in report["settings"]}
+            found += [f"with --profile {profile}, {name} is {value}" for name, value in values.items()]
+    return missing("settings", found)
 
 
 def exceed_a_limit(port):

@@ -10,9 +10,15 @@ from cluster import NODE_OPTIONS, RELEASES, Cluster, Programs, ask, get, wait
 from features import Receiver, receiving
 from stored import differences
 
+
+def electing(timeout: str) -> list[str]:
+    settings = list(NODE_OPTIONS)
+    settings[settings.index("--election-timeout") + 1] = timeout
+    return settings
+
+
 # Priorities need automatic failover, so these nodes elect by themselves. A split vote then costs a whole timeout.
-ELECTING = list(NODE_OPTIONS)
-ELECTING[ELECTING.index("--election-timeout") + 1] = "10s"
+ELECTING = electing("10s")
 
 
 class Timelines(Archives):

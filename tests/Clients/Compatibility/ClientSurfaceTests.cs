@@ -31,6 +31,9 @@ public sealed class ClientSurfaceTests
     [InlineData("0.5.0", "RaftCluster.Extensions.Configuration")]
     [InlineData("0.6.0", "client", "RaftCluster.Client")]
     [InlineData("0.6.0", "RaftCluster.Testing")]
+    [InlineData("0.7.0", "client", "RaftCluster.Client")]
+    [InlineData("0.7.0", "RaftCluster.AspNetCore.DataProtection")]
+    [InlineData("0.7.0", "RaftCluster.Extensions.Configuration")]
     public void Every_public_type_and_member_of_a_release_is_there(
         string version,
         string file,

@@ -10,7 +10,7 @@ from typing import Any
 from cluster import Programs
 from stored import differences
 
-from . import columns, commands, imports, members, stories, variations, walks
+from . import columns, commands, imports, members, patches, protections, stories, variations, walks
 from .player import playing
 from .steps import title
 
@@ -25,7 +25,8 @@ def record(programs: Programs, folder: Path, only: Collection[str] = ()) -> Reco
     with playing(programs, folder) as player:
         document = player.read("GET /openapi.json")
         scenes = [*variations.scenes(document, SEED), *walks.scenes(SEED)]
-        scenes += [scene for part in (commands, imports, columns, members, stories) for scene in part.scenes()]
+        parts = (commands, imports, columns, members, patches, protections, stories)
+        scenes += [scene for part in parts for scene in part.scenes()]
         chosen = [(name, steps) for name, steps in scenes if not only or name in only]
         return [
             {"name": name, "steps": steps, "answers": answers}
