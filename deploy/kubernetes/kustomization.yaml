@@ -17,4 +17,4 @@ resources:
 images:
   - name: raftcluster-node
     newName: registry.example/raftcluster-node
-    newTag: 0.7.0
+    newTag: 0.8.0

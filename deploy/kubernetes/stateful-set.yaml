@@ -53,7 +53,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: raftcluster }
       containers:
         - name: node
-          image: "raftcluster-node:0.7.0"
+          image: "raftcluster-node:0.8.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
