@@ -135,6 +135,7 @@ public static class Mutant
         .. ReplicationMutants.OfAppends,
         .. ReplicationMutants.OfPriorities,
         .. ReplicationMutants.OfDisks,
+        ReplicationMutants.LeadAloneWhileNew,
         .. ReplacementMutants.All,
         StaleContext,
         SkipChange,

@@ -23,6 +23,9 @@ public static class ReplicationMutants
     /// <summary>A request that got no response keeps its place in the window.</summary>
     public const string ForgetLostAppend = "forget-lost-append";
 
+    /// <summary>A node that lost its disk leads as the only voter of an old list, before it has caught up.</summary>
+    public const string LeadAloneWhileNew = "lead-alone-while-new";
+
     /// <summary>A leader hands over to a voter of the same priority.</summary>
     public const string HandOverToEqual = "hand-over-to-equal";
 

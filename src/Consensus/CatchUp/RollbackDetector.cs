@@ -49,8 +49,13 @@ internal sealed partial class RollbackDetector(
         lock (_gate)
         {
             // Require every candidate to have what the witness knows to be committed. This also works when a majority
-            // was rolled back and the witness has restarted, so that it remembers nothing about those nodes.
-            if (sharesHistory && _floor.Committed.IsBefore(report.Committed))
+            // was rolled back and the witness has restarted, so that it remembers nothing about those nodes. Up
+            // to this node's own commit index, a report adds nothing, or comes from a wrong leader.
+            if (
+                sharesHistory
+                && report.Committed.Index > progress.Committed
+                && _floor.Committed.IsBefore(report.Committed)
+            )
             {
                 _floor = _floor with { Committed = report.Committed };
             }

@@ -73,6 +73,9 @@ internal sealed partial class Elector(
     /// <inheritdoc cref="NodeView.LostLogEnd"/>
     public LogMark? LostLogEnd { private get; init; }
 
+    /// <inheritdoc cref="NodeView.ConfigurationIndex"/>
+    public required Func<long> ConfigurationIndex { private get; init; }
+
     /// <summary>Returns a voter's priority; null if priorities do not apply.</summary>
     public Func<string, int>? PriorityOf { private get; init; }
 
@@ -104,12 +107,17 @@ internal sealed partial class Elector(
                 LostLogEnd = LostLogEnd,
                 Floor = Floor?.Invoke(),
                 Voters = peers.VoterNames,
+                ConfigurationIndex = ConfigurationIndex(),
                 PriorityOf = PriorityOf,
                 LastLeader = contact.LastLeader,
                 LastContactAt = contact.LastContactAt,
             };
         }
     }
+
+    /// <summary>Whether this node may lead these voters. It can be called before they are adopted.</summary>
+    public bool MayLeadAmong(string[] voters) =>
+        Locked(() => rules.ReasonNotToLead(View with { Voters = voters }) is null);
 
     public void Start()
     {

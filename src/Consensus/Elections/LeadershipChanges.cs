@@ -38,6 +38,29 @@ internal sealed partial class LeadershipChanges(
     // The hand-over that started when this node was last elected although it is drained.
     private Task _drainedHandOver = Task.CompletedTask;
 
+    /// <summary>Called before the library starts. The only voter leads without an election, if it may lead.</summary>
+    public void LeadIfOnlyVoter()
+    {
+        var voters = storage.Configurations.Newest(storage.Log).Configuration.Voters.ToArray();
+        if (voters is not [var alone] || alone.Id != options.Self.Id)
+        {
+            return;
+        }
+
+        if (!elector.MayLeadAmong([alone.Id]))
+        {
+            raft.MustNotLeadAlone = true;
+            return;
+        }
+
+        if (storage.Log.LastIndex == 0)
+        {
+            BootstrapWarnings.Alone(logger);
+        }
+
+        persistent.LeadAlone();
+    }
+
     /// <summary>
     /// Hands the leadership over to the node <paramref name="to"/>, or if that is null to the best voter.
     /// If the transfer fails, this node continues to lead.

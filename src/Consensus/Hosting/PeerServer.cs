@@ -362,13 +362,20 @@ internal sealed partial class PeerServer(
                 hello.From
             ),
             _ when hello.Channel == PeerChannel.Identity => null,
-            _ when hello.From == identity.NodeId
-                    || callers.Of(hello.From, hello.Configuration) is CallerStanding.Stranger =>
-                HelloRejection.NotAnotherMember(hello.From),
+            _ when hello.From == identity.NodeId || IsUnknown(hello) => HelloRejection.NotAnotherMember(hello.From),
             _ when _handler is null => $"{identity.NodeId} {HelloRejection.StartingOrStopping}",
             _ => null,
         };
     }
+
+    // A node that has lost its disk may be replaying a removal that was undone later, so it tells no caller to exit.
+    private bool IsUnknown(in Frame.HelloBody hello) =>
+        callers.Of(hello.From, hello.Configuration) switch
+        {
+            CallerStanding.Stranger => true,
+            CallerStanding.Removed => identity.Members() is { Newest: null },
+            _ => false,
+        };
 
     private IPeerHandler Handler => _handler ?? throw new ConnectionAbortedException("this node is stopping");
 

@@ -31,6 +31,11 @@ internal sealed partial class RaftCore
             );
         }
 
+        if (_outdatedLeaders.Rejects(request.OnBehalfOf ?? leader, request, entries))
+        {
+            throw new InvalidDataException($"{leader} leads by an outdated list of voters");
+        }
+
         while (true)
         {
             // Read the stage first, so that the request is checked against the term that the recovery has learned.
@@ -66,7 +71,8 @@ internal sealed partial class RaftCore
     public void OnReceivingAppend(string leader, long term)
     {
         // On a read replica the sender may be a feeder, which only the end of the request tells.
-        if (term == _storage.Votes.Term && (!IsReplica || leader == Contact.LastLeader))
+        var isLeader = (!IsReplica || leader == Contact.LastLeader) && !_outdatedLeaders.HasRejected(leader, term);
+        if (term == _storage.Votes.Term && isLeader)
         {
             Contact.BeginRequest();
             Contact.EndRequest(leader);

@@ -20,9 +20,9 @@ namespace RaftCluster.Node.Consensus.Hosting;
 internal sealed partial class RaftCore : IAsyncDisposable
 {
     private readonly ConsensusOptions _options;
-    private readonly ILogger _logger;
     private readonly ICoreStorage _storage;
     private readonly FeederReadIndex _feederIndex;
+    private readonly OutdatedLeaders _outdatedLeaders;
 
     // Keeps the connections that an election needs open.
     private readonly PeerLinkWarmer _linkWarmer;
@@ -59,7 +59,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         var log = storage.Log;
         var votes = storage.Votes;
         var configurations = storage.Configurations;
-        var logger = _logger = loggers.CreateLogger("RaftCluster.Consensus");
+        var logger = loggers.CreateLogger("RaftCluster.Consensus");
         var timeout = options.ElectionTimeout;
 
         // The library's Raft on our log.
@@ -150,6 +150,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
         // Elections.
         Contact = new LeaderContact(time);
+        _outdatedLeaders = new OutdatedLeaders(log, configurations, raft, logger);
         DiskWatch = new DiskWatch(options, log, progress, raft, peers, knownLeader.Watch, logger);
         var rules = new ElectionRules(self, options.Failover, timeout, random)
         {
@@ -164,6 +165,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         {
             PriorityOf = priorityOf,
             LostLogEnd = storage.LostLogEnd,
+            ConfigurationIndex = () => configurations.Newest(log).Index,
         };
         Detector = new FailureDetector(Contact, peers, options, Elector.LeaderGone, time, logger);
         HandOver = new HandOver(
@@ -379,19 +381,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <param name="listen">Starts to accept the other nodes' requests, before this node sends its own.</param>
     public async Task StartAsync(Action listen, CancellationToken token)
     {
-        // The only voter leads without an election. A node that is being rebuilt must not, because it always has peers,
-        // even if its log does not list them yet.
-        var voters = _storage.Configurations.Newest(_storage.Log).Configuration.Voters.ToArray();
-        if (Rebuild.IsComplete && voters is [var alone] && alone.Id == _options.Self.Id)
-        {
-            if (_storage.Log.LastIndex == 0)
-            {
-                BootstrapWarnings.Alone(_logger);
-            }
-
-            Persistent.LeadAlone();
-        }
-
+        LeadershipChanges.LeadIfOnlyVoter();
         await Raft.StartAsync(token);
         listen();
         _linkWarmer.Start();
@@ -427,7 +417,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     }
 
     private MembersReport ReportMembers() =>
-        Callers.Report(isIntact: Rebuild.IsComplete) with
+        Callers.Report(isIntact: Rebuild.Disk == DiskState.Intact) with
         {
             Leads = Raft.LeadsWithCommit,
             HadLeader = Contact.LastLeader is not null,

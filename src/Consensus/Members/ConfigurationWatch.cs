@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus.CatchUp;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Raft;
+using RaftCluster.Node.Consensus.Voting;
 
 namespace RaftCluster.Node.Consensus.Members;
 
@@ -81,7 +82,7 @@ internal sealed class ConfigurationWatch(
     /// <summary>Checks whether a configuration that is committed here has removed this node.</summary>
     /// <remarks>
     /// A node that catches up may pass an old removal, after which it was added again. So a removal counts only once
-    /// this node has caught up.
+    /// this node has caught up. Until then, the members report a real removal when it calls them.
     /// </remarks>
     public void CheckForRemoval(long commitIndex)
     {
@@ -91,7 +92,11 @@ internal sealed class ConfigurationWatch(
             return;
         }
 
-        if (HasCaughtUp(commitIndex, log.TermAt(commitIndex), Volatile.Read(ref _leaderCommit), raft.Term))
+        var leaderCommit = Volatile.Read(ref _leaderCommit);
+        if (
+            rebuild.Disk == DiskState.Intact
+            && HasCaughtUp(commitIndex, log.TermAt(commitIndex), leaderCommit, raft.Term)
+        )
         {
             _removed.TrySetResult(ExclusionMessages.RemovalOf(options.Self.Id, committed));
         }

@@ -121,6 +121,13 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>An index that was committed before this start, though the rows may have lost it in a crash.</summary>
     public long CommittedBeforeStart { private get; set; }
 
+    /// <summary>The last index that is known to be committed, also from before this start.</summary>
+    public long KnownCommitted =>
+        Math.Max(Math.Max(FirstWriteIndex, CommittedBeforeStart), AuditTrail.LastCommittedEntryIndex);
+
+    /// <summary>Whether this node starts as a follower, although it is the only voter of its configuration.</summary>
+    public bool MustNotLeadAlone { private get; set; }
+
     /// <summary>Applies the log's newest configuration. Called when a leader's request may have changed it.</summary>
     public Func<Task> AdoptNewestConfiguration { get; set; } = static () => Task.CompletedTask;
 
@@ -140,6 +147,14 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
                     OnFailure.EndNode,
                     Task.Run(RestartAsFollowerAsync, CancellationToken.None)
                 );
+        }
+
+        if (MustNotLeadAlone)
+        {
+            // The library would start as the leader of a list with only this node. It follows once it gains a vote.
+            await base.StartAsync(token);
+            await AdoptNewestConfiguration();
+            return;
         }
 
         await AdoptNewestConfiguration();
@@ -353,7 +368,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// </summary>
     private bool ReplacesCommitted(LogEntry[] entries)
     {
-        var committed = Math.Max(Math.Max(FirstWriteIndex, CommittedBeforeStart), AuditTrail.LastCommittedEntryIndex);
+        var committed = KnownCommitted;
         for (var at = 0; at < entries.Length && entries[at].Index <= committed; at++)
         {
             // Usually the log has another term at the entry's index (Contradicts). But the terms may happen to match.

@@ -183,8 +183,27 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         && now < clearance.Until
         && (clearance.Kind == VoteKind.HandedOver || clearance.LastContactAt == view.LastContactAt);
 
+    /// <summary>
+    /// Why the node must not lead; null when it may. Every path to the leadership asks this: an election, a failover,
+    /// a hand-over, and the start of the only voter. A node that has not caught up since it lost its disk replays old
+    /// lists of members, and a majority of those proves nothing.
+    /// </summary>
+    public string? ReasonNotToLead(in NodeView view) =>
+        view.Disk switch
+        {
+            _ when !view.Voters.Contains(self) => "is not a voter",
+            _ when view.IsWithdrawn => "has a stalled disk",
+            DiskState.Rebuilding => "is being rebuilt from the others",
+#if CHAOS
+            _ when view.Voters.Length == 1
+                    && StateMachine.Mutant.Is(StateMachine.ReplicationMutants.LeadAloneWhileNew) => null,
+#endif
+            DiskState.New when KnowsClusterExists(view) => "is new, and has yet to catch up",
+            _ => null,
+        };
+
     /// <summary>Why the node does not campaign, even on request; null when it may.</summary>
-    public string? ReasonNotToCampaign(in NodeView view) => Disqualification(view) ?? (IsDrained ? "is drained" : null);
+    public string? ReasonNotToCampaign(in NodeView view) => ReasonNotToLead(view) ?? (IsDrained ? "is drained" : null);
 
     /// <summary>
     /// Since when the node has had no leader: its last leader contact, the end of its own leadership, or its start.
@@ -389,7 +408,7 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         // A drained node campaigns only after a long time without a leader, because it may be the only one with the
         // newest entries.
         var leavesItToOthers = IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort;
-        if (Disqualification(view) is not null || leavesItToOthers || view.IsSavingVote)
+        if (ReasonNotToLead(view) is not null || leavesItToOthers || view.IsSavingVote)
         {
             return false;
         }
@@ -408,19 +427,15 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
         return mode == FailoverMode.Automatic || IsCampaignRequested || isDeposed;
     }
 
-    private string? Disqualification(in NodeView view) =>
-        view.Disk switch
-        {
-            _ when !view.Voters.Contains(self) => "is not a voter",
-            _ when view.IsWithdrawn => "has a stalled disk",
-            DiskState.Rebuilding => "is being rebuilt from the others",
-            DiskState.New when KnowsClusterExists(view) => "is new, and has yet to catch up",
-            _ => null,
-        };
-
-    /// <summary>Whether the cluster is known to exist: some log has entries, or a leader was heard.</summary>
+    /// <summary>
+    /// Whether the cluster is known to exist: some log has entries, a leader was heard, or the members came from a
+    /// running cluster, as when the node joined.
+    /// </summary>
     private bool KnowsClusterExists(in NodeView view) =>
-        _hasSeenCandidateWithEntries || view.LastIndex > 0 || view.LastContactAt is not null;
+        _hasSeenCandidateWithEntries
+        || view.LastIndex > 0
+        || view.LastContactAt is not null
+        || view.ConfigurationIndex > 0;
 
     /// <summary>
     /// Whether a pre-vote is void: the term has changed, or a leader was heard. A roll call also gives way to an

@@ -69,6 +69,9 @@ internal readonly record struct NodeView
     /// <summary>The names of the voters, in the order of the members.</summary>
     public required string[] Voters { get; init; }
 
+    /// <summary>The index of the entry that lists them; 0 for the members with which the cluster begins.</summary>
+    public long ConfigurationIndex { get; init; }
+
     /// <summary>Returns a voter's priority; null if priorities do not apply.</summary>
     public Func<string, int>? PriorityOf { get; init; }
 

@@ -92,7 +92,7 @@ internal sealed partial class NodeHost(
                 return null;
             }
 
-            options = StartChecks.WithKnownAddresses(options, storage.Newest.Configuration, folder.Identity);
+            options = StartChecks.WithKnownAddresses(options, storage, folder.Identity);
             if (StartChecks.ListenFault(options) is { } listenFault)
             {
                 return listenFault;

@@ -27,13 +27,10 @@ internal static partial class StartChecks
     /// Fills in the addresses that were not specified: from this node's entry in the membership, or without one, from
     /// the folder's identity, the file that records with which name and addresses the folder was created.
     /// </summary>
-    public static NodeOptions WithKnownAddresses(
-        NodeOptions options,
-        ClusterConfiguration newest,
-        NodeIdentity identity
-    )
+    public static NodeOptions WithKnownAddresses(NodeOptions options, NodeStorage storage, NodeIdentity identity)
     {
-        var member = newest.Find(options.Node)?.Member;
+        // A node that began with an empty directory may be replaying the addresses that it had before a move.
+        var member = storage.IsNew ? null : storage.Newest.Configuration.Find(options.Node)?.Member;
         var http = options.Http;
         var peer = options.Peer;
         if (member is not null)

@@ -1,8 +1,10 @@
 using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Consensus.Voting;
 
@@ -194,6 +196,102 @@ public sealed class SetBackTests
     }
 
     [Fact]
+    public async Task Emptied_voter_does_not_lead_alone_by_an_old_list()
+    {
+        await using var cluster = await StartManualAsync();
+        var alone = await SetRoleOfOthersAsync(cluster, MemberRole.Learner);
+        await SetRoleOfOthersAsync(cluster, MemberRole.Voter);
+        var last = await WriteAsync(cluster, "acknowledged");
+        await InterruptCatchUpAsync(cluster, "n1", upTo: alone.Index);
+
+        await cluster.StartAsync("n1");
+
+        Assert.Equal((false, true), (cluster["n1"].Core.Raft.IsLeading, cluster["n1"].Status.IsNew));
+        Assert.Null(cluster["n1"].Core.Raft.Leader);
+        Assert.Null(cluster["n1"].Core.Forks.Own.Newest);
+        Assert.IsType<LeadershipResult.Rejected>(await cluster["n1"].FailOverAsync(Token));
+        await ElectAsync(cluster, "n2");
+        await cluster["n1"].WaitForAppliedAsync(last, Token);
+        await Eventually.HoldsAsync(
+            "n1 has caught up, and takes over",
+            async () => await cluster["n2"].HandOverAsync("n1", Token) is LeadershipResult.Done
+        );
+    }
+
+    [Fact]
+    public async Task Emptied_voter_does_not_exit_for_an_old_removal_after_a_restart()
+    {
+        await using var cluster = await StartManualAsync();
+        var removal = await cluster.ChangeAsync(new MemberChange.Remove("n3"), Token);
+        await cluster.StopAsync("n3");
+        await cluster.ChangeAsync(new MemberChange.Add(cluster.Members[2], Promotion.Auto), Token);
+        await cluster["n2"].WaitForAppliedAsync(removal.Index, Token);
+        await InterruptCatchUpAsync(cluster, "n3", upTo: removal.Index);
+
+        await cluster.StartAsync("n3");
+
+        await Eventually.HoldsAsync("n3 has caught up", () => !cluster["n3"].Status.IsNew);
+        Assert.False(cluster["n3"].Removed.IsCompleted);
+    }
+
+    [Fact]
+    public async Task Emptied_voters_that_have_joined_do_not_bootstrap_a_cluster()
+    {
+        await using var cluster = TestCluster.Make(3);
+        cluster.Tune = options => options with { Failover = FailoverMode.Manual };
+        foreach (var id in (string[])["n2", "n3"])
+        {
+            NodeStorage.Join(
+                cluster.FolderOf(id),
+                ConfigurationAt.Initial(cluster.Members) with
+                {
+                    Index = 7,
+                    Term = 2,
+                }
+            );
+            await cluster.StartAsync(id);
+        }
+
+        Assert.IsType<LeadershipResult.Rejected>(await cluster["n2"].FailOverAsync(Token));
+    }
+
+    [Fact]
+    public async Task Old_copy_of_a_former_only_voter_does_not_stop_the_majority()
+    {
+        await using var cluster = await StartManualAsync();
+        await SetRoleOfOthersAsync(cluster, MemberRole.Learner);
+        await WriteAsync(cluster, "first");
+        await CopyAsync(cluster, "n1");
+        await SetRoleOfOthersAsync(cluster, MemberRole.Voter);
+        var last = await WriteAsync(cluster, "second");
+        var term = cluster["n2"].Status.Term;
+        foreach (var id in cluster.Running)
+        {
+            await cluster.StopAsync(id);
+        }
+
+        // Each start of the only voter raises its term.
+        SetBack(cluster, "n1");
+        await cluster.StartAsync("n1");
+        await cluster.StopAsync("n1");
+        await cluster.StartAsync("n1");
+        Assert.True(cluster["n1"].Status.Term > term);
+        foreach (var id in (string[])["n2", "n3"])
+        {
+            var log = new LogLines();
+            cluster.Logging = log.Factory;
+            await cluster.StartAsync(id);
+            await log.WhenLoggedAsync("rejects n1 as the leader");
+        }
+
+        await ElectAsync(cluster, "n2");
+
+        Assert.Equal(ExitCode.Corrupt, (await cluster.Stopped("n1").WaitAsync(Token)).Code);
+        await cluster["n3"].WaitForAppliedAsync(last + 1, Token);
+        Assert.False(cluster.Stopped("n2").IsCompleted || cluster.Stopped("n3").IsCompleted);
+    }
+
+    [Fact]
     public void Histories_with_different_ids_contradict_even_without_writes()
     {
         var survivor = new HistorySpan(50, 70, EntriesBeforeFirstWrite: 3) { HistoryId = 1 };
@@ -266,6 +364,39 @@ public sealed class SetBackTests
         }
 
         return index;
+    }
+
+    /// <summary>Changes the role of n2 and n3, and returns the second change.</summary>
+    private static async Task<ConfigurationAt> SetRoleOfOthersAsync(TestCluster cluster, MemberRole role)
+    {
+        await cluster.ChangeAsync(new MemberChange.Alter("n2") { Role = role }, Token);
+        return await cluster.ChangeAsync(new MemberChange.Alter("n3") { Role = role }, Token);
+    }
+
+    /// <summary>Leaves a node as if it had lost its disk, and had stopped at this entry of its catch-up.</summary>
+    private static async Task InterruptCatchUpAsync(TestCluster cluster, string id, long upTo)
+    {
+        if (cluster.Find(id) is not null)
+        {
+            await cluster.StopAsync(id);
+        }
+
+        Directory.Delete(cluster.FolderOf(id), recursive: true);
+        await using var storage = await NodeStorage.OpenAsync(cluster.FolderOf(id), cluster.Members);
+        storage.Votes.Save(cluster["n2"].Status.Term, votedFor: []);
+        for (var index = 1; index <= upTo; index++)
+        {
+            var entry = cluster.LogOf("n2").Read(index, index, maximumBytes: 0)[0];
+            if (entry.Kind == LogEntryKind.Configuration)
+            {
+                storage.Configurations.StorePending(
+                    new(index, entry.Term, ConfigurationCodec.Decode(entry.Payload.Span))
+                );
+            }
+
+            Assert.True(await storage.Log.SyncAsync(storage.Log.Append(entry.Term, entry.Kind, entry.Payload)));
+            _ = storage.Rows.Apply(index, entry.Term, default);
+        }
     }
 
     private static async Task CopyAsync(TestCluster cluster, string id)

@@ -165,6 +165,8 @@ internal sealed class TestCluster : IAsyncDisposable
 
     public RowStore Rows(string id) => _running[id].Storage.Rows;
 
+    public IRaftLog LogOf(string id) => _running[id].Storage.Log;
+
     public long FirstWriteTime(string id) => _running[id].Storage.FirstWrite.Time;
 
     /// <summary>A member at addresses that nobody has.</summary>
