@@ -18,7 +18,7 @@ const show = text => { document.querySelector('#state').textContent = text }
 
 const config = await (await fetch('/config.json')).json()
 const { user, currentToken } = await signIn(config)
-const client = new RaftCluster({ nodes: config.nodes, currentToken })
+const client = new RaftCluster({ nodes: config.nodes, currentToken, shareCurrentToken: true })
 
 // The rules in setup.json give each user the first of these, and each member of the group "writers" the second.
 const name = location.search === '?private' ? `users/${user}/notes` : 'teams/writers/plan'

@@ -7,7 +7,7 @@ import { signIn } from '../local/sign-in.js'
 const config = await (await fetch('/config.json')).json()
 const { user, currentToken, signOut } = await signIn(config)
 const onStatus = status => { document.querySelector('#connection').textContent = status }
-const client = new RaftCluster({ nodes: config.nodes, currentToken, onStatus })
+const client = new RaftCluster({ nodes: config.nodes, currentToken, shareCurrentToken: true, onStatus })
 document.querySelector('#sign-out').onclick = signOut
 
 const database = await createRxDatabase({ name: `todos-${user}`, storage: getRxStorageLocalstorage() })

@@ -24,7 +24,8 @@ export interface ClientOptions {
   currentToken?: CurrentToken
   /**
    * Whether runs of `currentToken` may overlap in a server, which is faster. By default they do only if they return
-   * different tokens, or if a call would risk its timeout. With `false` they never do.
+   * different tokens, or if a call would risk its timeout. With `false` they never do. That default is frozen:
+   * in a new program, set this option or `shareCurrentToken`.
    */
   overlapCurrentToken?: boolean
   /**
@@ -162,6 +163,7 @@ export class Dispatcher {
         ? this.#hedgeWrite(call, node, headers, limit, hedging)
         : this.#attempt(call, node, headers, limit, streams)
       const attempt = await (reader ? this.#track(reader, sending, headers) : sending)
+      if (!call.waits) this.tokens.countRequest(now() - sentAt)
       const reply = attempt.kind === 'reply' ? attempt.reply : undefined
       const isSessionRejected = sendsSession && isOtherHistory(reply?.problem)
       if (isSessionRejected && session.token === held) session.restart(reply?.headers.get('Raft-Session'))

@@ -129,6 +129,11 @@ export class Tokens {
     return this.#token
   }
 
+  /** Takes the duration of a request, with which the waits for `currentToken` are compared. */
+  countRequest(milliseconds: number): void {
+    this.#turns.countRequest(milliseconds)
+  }
+
   /** Drops the token, and the result of a renewal in progress. */
   forget(): void {
     if (!this.#provider) return

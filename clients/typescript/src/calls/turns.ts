@@ -22,6 +22,11 @@ const TIMED_RUNS = 5
 /** A wait of so many milliseconds gets a warning. */
 const NOTICEABLE_DELAY = 500
 
+/** So does a loss of this share of the calls' time, over so many requests and so many milliseconds of turns. */
+const NOTICEABLE_SHARE = 1 / 5
+const MEASURED_REQUESTS = 20
+const MEASURED_TURNS = 1000
+
 const SLOW_WARNING = 'currentToken is slow, so calls wait for their turns, or its runs overlap and several may '
   + 'refresh the token. If all callers have the same token, set shareCurrentToken. Otherwise set overlapCurrentToken.'
 
@@ -45,6 +50,9 @@ interface Waiter {
  * refresh it. Those that wait run together in two cases:
  * - Two successive runs return different tokens. The token has just been refreshed, or each caller has its own.
  * - Turns would make a caller risk its timeout.
+ *
+ * This heuristic and its constants are frozen. More turns would slow some programs down, and fewer would make others
+ * reuse a refresh token. A program that it does not suit sets `shareCurrentToken` or `overlapCurrentToken`.
  */
 export class Turns {
   #waiting: Waiter[] = []
@@ -52,6 +60,9 @@ export class Turns {
   #durations: number[] = []
   #lastToken: string | undefined
   #hasWarned = false
+
+  /** In milliseconds: the turns that made others wait, the sum of those waits, and the calls' time apart from them. */
+  #cost = { turns: 0, waits: 0, work: 0, requests: 0 }
 
   /** @param overlaps Whether those that wait always run together, or never. */
   constructor(readonly overlaps: boolean | undefined) {}
@@ -78,6 +89,15 @@ export class Turns {
     return result
   }
 
+  /** Compares the time of requests with what turns have added to it. A short burst of calls gets no warning. */
+  countRequest(milliseconds: number): void {
+    const cost = this.#cost
+    cost.work += milliseconds
+    if (++cost.requests < MEASURED_REQUESTS || cost.turns < MEASURED_TURNS) return
+    if (cost.waits > (cost.waits + cost.work) * NOTICEABLE_SHARE) this.#warn()
+    this.#cost = { turns: 0, waits: 0, work: 0, requests: 0 }
+  }
+
   async #drain(): Promise<void> {
     this.#isBusy = true
     let previous: string | undefined
@@ -91,16 +111,26 @@ export class Turns {
       const hasChanged = token !== (previous ?? token)
       servesManyUsers ||= hasChanged && claimsOf(token).user !== claimsOf(previous).user
       const isSlow = isLate || this.#waitAt(this.#waiting.length) > NOTICEABLE_DELAY
-      if (isSlow && token === this.#lastToken && !servesManyUsers) this.#warn()
+      const couldShare = token === this.#lastToken && !servesManyUsers
+      if (isSlow && couldShare && this.#waiting.length > 1) this.#warn()
+      this.#countTurn(couldShare ? this.#waiting.length : 0)
       if (this.overlaps ?? (isLate || hasChanged || servesManyUsers)) await this.#runTogether(first.group)
       previous = this.#lastToken = token
     }
     this.#isBusy = false
   }
 
+  /** It counts the usual duration, because callers would wait for a refresh anyway. */
+  #countTurn(waiters: number): void {
+    const duration = this.#waitAt(1)
+    this.#cost.work += duration
+    this.#cost.waits += duration * waiters
+    if (waiters > 0) this.#cost.turns += duration
+  }
+
   /** Only the application knows whether its callers may share a run. */
   #warn(): void {
-    if (this.#hasWarned || this.overlaps !== undefined || this.#waiting.length < 2) return
+    if (this.#hasWarned || this.overlaps !== undefined) return
     this.#hasWarned = true
     console.warn(`RaftCluster: ${SLOW_WARNING}`)
   }

@@ -134,6 +134,42 @@ for (const [result, { signals = 0, shared, age, ...options }, milliseconds, over
   })
 }
 
+for (const [name, options, request, warnings] of [
+  ['cost much of the calls\' time', {}, 10, 1],
+  ['cost little of the calls\' time', {}, 5000, 0],
+  ['were asked for', { overlapCurrentToken: false }, 10, 0],
+]) {
+  test(`short turns that ${name} get ${warnings} warnings`, async t => {
+    let [time, most, running] = [0, 0, 0]
+    t.mock.timers.enable({ apis: ['setTimeout'] })
+    t.mock.method(performance, 'now', () => time)
+    const warn = t.mock.method(console, 'warn', () => undefined)
+    async function take(milliseconds) {
+      const end = time + milliseconds
+      await new Promise(setImmediate)
+      time = Math.max(time, end)
+    }
+    async function currentToken() {
+      most = Math.max(most, ++running)
+      await take(20)
+      running--
+      return jwt('ada')
+    }
+
+    // The responses of a round come together, so that their time passes outside the callback.
+    let respond = []
+    const node = () => new Promise(resolve => {
+      if (respond.push(() => resolve(Response.json({}))) < 8) return
+      time += request
+      for (const one of respond) one()
+      respond = []
+    })
+    const table = clientOf(node, { currentToken, ...options }).table('t')
+    for (let round = 0; round < 20; round++) await Promise.all(Array.from({ length: 8 }, () => table.get('k')))
+    assert.deepEqual([most, warn.mock.callCount()], [1, warnings])
+  })
+}
+
 test('addColumn sends erase only on request, because older nodes reject it', async () => {
   const sent = []
   const node = async target => sent.push(new URL(target).searchParams.get('erase')) && Response.json({})
