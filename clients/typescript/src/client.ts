@@ -1,3 +1,5 @@
+import * as checks from './arguments/options.js'
+import { jsonFrom, textFrom } from './arguments/values.js'
 import { type ClientOptions, Dispatcher } from './calls/dispatcher.js'
 import { Session } from './calls/session.js'
 import type { ClientStatus } from './calls/status.js'
@@ -28,7 +30,7 @@ export class RaftCluster {
   readonly kv: KeyValues
 
   constructor(options: ClientOptions) {
-    this.dispatcher = new Dispatcher(options)
+    this.dispatcher = new Dispatcher(checks.optionsFrom(options, checks.CLIENT, 'new RaftCluster'))
     this.kv = new KeyValues(this.dispatcher)
   }
 
@@ -55,6 +57,8 @@ export class RaftCluster {
    */
   as(token: string | TokenProvider, session: Session = new Session()): RaftCluster {
     if (!token) throw new TypeError('A token is required to act as a user.')
+    checks.token(token, 'token')
+    checks.session(session, 'session')
     return new RaftCluster(this.dispatcher.optionsOfView(token, session))
   }
 
@@ -79,7 +83,8 @@ export class RaftCluster {
 
   /** Runs `then` if all conditions hold, and `else` otherwise, in one revision. */
   async transact(transaction: Schemas['Transaction'], options: WriteOptions = {}): Promise<Schemas['Transacted']> {
-    return this.dispatcher.json(write('POST', '/v1/txn', options, json(transaction)))
+    options = checks.optionsFrom(options, checks.WRITE, 'transact')
+    return this.dispatcher.json(write('POST', '/v1/txn', options, json(transaction, 'transaction')))
   }
 
   /** The change feed: each transaction once and in order, across failures of nodes. It starts with the first `next`. */
@@ -94,10 +99,12 @@ export class RaftCluster {
 
   /** Calls any route that responds with JSON. A write is retried under one idempotency key. */
   async request<T = unknown>(method: string, path: `/${string}`, options: RequestOptions = {}): Promise<T> {
+    options = checks.optionsFrom(options, checks.REQUEST, 'request')
+
     // Another beginning would change the host that gets the token.
-    if (!path.startsWith('/')) throw new RangeError(`A path must begin with a slash: ${path}`)
-    const body = options.body === undefined ? undefined : JSON.stringify(options.body)
-    const verb = method.toUpperCase()
+    if (!textFrom(path, 'path').startsWith('/')) throw new RangeError(`A path must begin with a slash: ${path}`)
+    const body = options.body === undefined ? undefined : jsonFrom(options.body, 'options.body')
+    const verb = textFrom(method, 'method').toUpperCase()
     const call = verb === 'GET' ? read(path, options) : write(verb, path, options, { body })
     return this.dispatcher.json({ ...call, headers: { ...call.headers, ...(body && JSON_TYPE), ...options.headers } })
   }

@@ -39,6 +39,16 @@ export class RaftClusterError extends Error {
 export const hasCode = (error: unknown, ...codes: ErrorCode[]): error is RaftClusterError =>
   error instanceof RaftClusterError && codes.includes(error.code)
 
+/** The result of a call, or nothing if there is no such row. */
+export async function unlessAbsent<T>(call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call
+  } catch (error) {
+    if (hasCode(error, 'absent')) return undefined
+    throw error
+  }
+}
+
 /** Whether the cluster was restored or created again since it issued the request's session token. */
 export const isOtherHistory = (problem: Problem | undefined) =>
   problem?.status === 400 && problem.field === 'Raft-Session'

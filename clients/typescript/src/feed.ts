@@ -1,3 +1,4 @@
+import { FEED, optionsFrom } from './arguments/options.js'
 import type { Call, Reply } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
@@ -45,6 +46,7 @@ const warnOfAbsentTable = (table: string) => console.warn(`A feed waits for the 
 export async function* follow<T>(
   dispatcher: Dispatcher, options: FeedOptions, owner = new Owner(dispatcher.tokens),
 ): AsyncGenerator<FeedEvent<T>, void> {
+  options = optionsFrom(options, FEED, 'follow')
   const { table, prefix, signal, onAbsentTable = warnOfAbsentTable } = options
   let { next, history } = parseCursor(options.from)
 

@@ -1,3 +1,4 @@
+import { optionsFrom, READ, READ_AND_WRITE, WRITE } from './arguments/options.js'
 import { segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { backoff, sleep } from './calls/time.js'
@@ -31,11 +32,12 @@ export class Indexes<T> {
    * fit it. `timeout` applies to each request, and `signal` ends the wait but not the build.
    */
   async create(name: string, definition: IndexDefinition<T>, options: WriteOptions = {}): Promise<Index> {
-    const path = `${this.#path}/${segment(name)}`
-    let index = await this.#dispatcher.json<Index>(write('PUT', path, options, json(definition)))
+    options = optionsFrom(options, READ_AND_WRITE, 'indexes.create')
+    const path = `${this.#path}/${segment(name, 'name')}`
+    let index = await this.#dispatcher.json<Index>(write('PUT', path, options, json(definition, 'definition')))
       .catch(async (error: unknown) => {
         // Only an administrator may create an index, but any reader may find it.
-        const found = hasCode(error, 'forbidden') ? await this.list(options).catch(() => []) : []
+        const found = hasCode(error, 'forbidden') ? await this.#list(options).catch(() => []) : []
         const same = found.find(one => one.name === name && one.unique === (definition.unique ?? false))
         if (!same || JSON.stringify(same.columns) !== JSON.stringify(definition.columns)) throw error
         return same
@@ -50,13 +52,18 @@ export class Indexes<T> {
   }
 
   async list(options: ReadOptions = {}): Promise<Index[]> {
+    return this.#list(optionsFrom(options, READ, 'indexes.list'))
+  }
+
+  async #list(options: ReadOptions): Promise<Index[]> {
     return (await this.#dispatcher.json<{ items: Index[] }>(read(this.#path, options))).items
   }
 
   /** Returns whether there was such an index. */
   async drop(name: string, options: WriteOptions = {}): Promise<boolean> {
+    options = optionsFrom(options, WRITE, 'indexes.drop')
     try {
-      await this.#dispatcher.send(write('DELETE', `${this.#path}/${segment(name)}`, options))
+      await this.#dispatcher.send(write('DELETE', `${this.#path}/${segment(name, 'name')}`, options))
       return true
     } catch (error) {
       if (hasCode(error, 'no-such-index')) return false

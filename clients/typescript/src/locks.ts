@@ -1,3 +1,4 @@
+import { LOCK, optionsFrom, WRITE } from './arguments/options.js'
 import { type Call, jsonOf, randomId, type Reply, segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
@@ -34,8 +35,8 @@ const MAXIMUM_WAIT = 30 * 60_000
 const UNWATCHED_WAIT = 20_000
 
 export async function acquire(dispatcher: Dispatcher, name: string, options: LockOptions): Promise<Lock> {
-  const { ttl = 10_000, wait = Infinity, guard, guardTable, signal } = options
-  const path = `/v1/locks/${segment(name)}`
+  const { ttl = 10_000, wait = Infinity, guard, guardTable, signal } = optionsFrom(options, LOCK, 'lock')
+  const path = `/v1/locks/${segment(name, 'name')}`
   const [owner, startedAt] = [randomId(), now()]
   const user = new Owner(dispatcher.tokens)
   const left = () => Math.max(0, Math.min(startedAt + wait - now(), MAXIMUM_WAIT))
@@ -63,9 +64,9 @@ export async function acquire(dispatcher: Dispatcher, name: string, options: Loc
       const { lost, stop } = keepAlive(renewGrant, ttl, renewedAt)
       return {
         ...grant, lost,
-        release(releaseOptions = {}) {
+        async release(releaseOptions) {
           stop()
-          return release(dispatcher, path, owner, { ...releaseOptions, owner: user })
+          return release(dispatcher, path, owner, { ...optionsFrom(releaseOptions, WRITE, 'release'), owner: user })
         },
       }
     }

@@ -1,4 +1,5 @@
-import { type Call, randomId, segment } from './calls/call.js'
+import { jsonFrom } from './arguments/values.js'
+import { type Call, type Query, randomId, segment } from './calls/call.js'
 import type { Session } from './calls/session.js'
 
 /** How fresh a read is. `session` sees everything that this client has written or read. */
@@ -46,7 +47,14 @@ export const duration = (milliseconds: number | undefined) =>
 
 export const JSON_TYPE = { 'Content-Type': 'application/json' }
 
-export const json = (value: unknown) => ({ body: JSON.stringify(value), headers: JSON_TYPE })
+export const json = (value: unknown, argument: string) => ({ body: jsonFrom(value, argument), headers: JSON_TYPE })
+
+export const lifetimeOf = ({ ttl, lease }: { ttl?: number, lease?: number }): Query => ({ ttl: duration(ttl), lease })
+
+export const conditionOf = (ifRevision: number | undefined) => ({
+  'If-Match': ifRevision === undefined || ifRevision === 0 ? undefined : `"${ifRevision}"`,
+  'If-None-Match': ifRevision === 0 ? '*' : undefined,
+})
 
 const mayBeShared = (path: string) => /^\/v1\/(tables\/|txn|batch|conflicts)/.test(path)
 
@@ -69,7 +77,7 @@ export function write(method: string, path: string, options: WriteOptions, rest:
   const headers = {
     'Idempotency-Key': idempotencyKey ?? randomId(),
     'Raft-Durability': durability,
-    'Raft-Fence': lock && `${segment(lock.name)};${lock.fence}`,
+    'Raft-Fence': lock && `${segment(lock.name, 'options.lock.name')};${lock.fence}`,
     'Raft-Session': lock?.session,
     ...rest.headers,
   }

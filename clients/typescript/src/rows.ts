@@ -1,13 +1,19 @@
-import { type Call, jsonOf, type Query, type Reply, segment, textOf } from './calls/call.js'
+import {
+  ADD_COLUMN, ENSURE, INSERT, KV_PUT, optionsFrom, PAGE, PUT, RANGE, READ, TABLE, UPDATE, WRITE,
+} from './arguments/options.js'
+import { bodyFrom, isObject, textFrom, wrongType } from './arguments/values.js'
+import { type Call, jsonOf, type Query, type Reply, revisionOf, segment, textOf } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
 import { backoff, sleep } from './calls/time.js'
-import { hasCode } from './errors.js'
+import { unlessAbsent } from './errors.js'
 import { type Filter, filterText, operand } from './filters.js'
 import { type IndexDefinition, Indexes } from './indexes.js'
-import { duration, json, type ReadOptions, readRows, write, type WriteOptions } from './options.js'
+import { conditionOf, json, lifetimeOf, type ReadOptions, readRows, write, type WriteOptions } from './options.js'
+import { type PatchSteps, stepsOf } from './patches.js'
 import type { Schemas } from './schemas.js'
 import { RowSteps } from './steps.js'
+import { update, type UpdateOptions } from './update.js'
 
 /** A table's definition with its indexes. */
 export type TableSchema<T> = Schemas['Definition'] & { indexes?: readonly (IndexDefinition<T> & { name: string })[] }
@@ -82,18 +88,19 @@ abstract class Rows<Item, Options extends Range> {
 
   /** The rows of a range, page by page. With a leader, all pages are of one revision. */
   async* list(options?: RangeOptions | Options): AsyncGenerator<Item, void> {
+    const range = optionsFrom(options, RANGE, 'list')
     const owner = new Owner(this.dispatcher.tokens)
     let after: string | undefined
     do {
-      const page = await this.#page({ ...options, after }, owner)
+      const page = await this.#page({ ...range, after }, owner)
       yield* page.items
       after = page.next
     } while (after !== undefined)
   }
 
   /** One page of `pageSize` rows. */
-  page(options?: Options & { after?: string }): Promise<Page<Item>> {
-    return this.#page(options ?? {})
+  async page(options?: Options & { after?: string }): Promise<Page<Item>> {
+    return this.#page(optionsFrom(options, PAGE, 'page'))
   }
 
   async #page(options: Range & { after?: string }, owner?: Owner): Promise<Page<Item>> {
@@ -111,37 +118,34 @@ abstract class Rows<Item, Options extends Range> {
   async count(
     options?: Omit<RangeOptions, 'order' | 'pageSize'> | Omit<Options, 'order' | 'pageSize'>,
   ): Promise<number> {
-    const range = (options ?? {}) as Range
+    const range = optionsFrom(options, RANGE, 'count') as Range
     const call = readRows(this.#path, range, { ...queryOf(range), count: true })
     return (await this.dispatcher.json<Schemas['Count']>(call)).count
   }
 
   /** Returns whether there was such a row. */
   async delete(key: string, options: RowWriteOptions = {}): Promise<boolean> {
-    const deleted = this.writeRow<Schemas['DeletedTableRow']>('DELETE', key, options, {})
+    const deleted = this.writeRow<Schemas['DeletedTableRow']>('DELETE', key, optionsFrom(options, PUT, 'delete'), {})
     return Boolean((await unlessAbsent(deleted))?.deleted)
   }
 
   /** @internal */
   protected async readRow<T>(key: string, options: ReadOptions, decode: (reply: Reply, call: Call) => T) {
-    const call = readRows(`${this.#path}/${segment(key)}`, options)
+    const call = readRows(this.pathOf(key), optionsFrom(options, READ, 'get'))
     const reply = await unlessAbsent(this.dispatcher.send(call))
-
-    // A proxy that compresses makes the ETag weak.
-    const revision = Number(/\d+/.exec(reply?.headers.get('ETag') ?? '')?.[0])
-    return reply && { key, value: decode(reply, call), revision }
+    return reply && { key, value: decode(reply, call), revision: revisionOf(reply) }
   }
 
   /** @internal */
   protected async writeRow<T>(method: string, key: string, options: PutOptions, content: Partial<Call>): Promise<T> {
-    const { ifRevision } = options
-    const headers = {
-      ...content.headers,
-      'If-Match': ifRevision === undefined || ifRevision === 0 ? undefined : `"${ifRevision}"`,
-      'If-None-Match': ifRevision === 0 ? '*' : undefined,
-    }
-    const path = `${this.#path}/${segment(key)}`
+    const headers = { ...content.headers, ...conditionOf(options.ifRevision) }
+    const path = this.pathOf(key)
     return this.dispatcher.json(write(method, path, options, { ...content, headers, query: lifetimeOf(options) }))
+  }
+
+  /** @internal */
+  protected pathOf(key: string): string {
+    return `${this.#path}/${segment(key, 'key')}`
   }
 }
 
@@ -155,12 +159,12 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   readonly indexes: Indexes<T>
 
   /** @internal */
-  constructor(dispatcher: Dispatcher, name: string, { dates = [] }: TableOptions<T> = {}) {
-    const path = `/v1/tables/${segment(name)}`
+  constructor(dispatcher: Dispatcher, name: string, options?: TableOptions<T>) {
+    const path = `/v1/tables/${segment(name, 'name')}`
     super(dispatcher, `${path}/rows`)
-    this.#name = name
+    this.#name = textFrom(name, 'name')
     this.#path = path
-    this.#dates = dates
+    this.#dates = optionsFrom(options, TABLE, 'table').dates ?? []
     this.indexes = new Indexes(dispatcher, `${path}/indexes`)
   }
 
@@ -171,7 +175,8 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   async ensure(
     schema: TableSchema<T> = {}, options: WriteOptions & { dryRun?: boolean } = {},
   ): Promise<Schemas['TableEnsured']> {
-    const content = { ...json(schema), query: { 'dry-run': options.dryRun ? 'true' : undefined } }
+    options = optionsFrom(options, ENSURE, 'ensure')
+    const content = { ...json(schema, 'schema'), query: { 'dry-run': options.dryRun ? 'true' : undefined } }
     const path = `${this.#path}/ensure`
     const send = () => this.dispatcher.json<Schemas['TableEnsured']>(write('POST', path, options, content))
     let result = await send()
@@ -186,7 +191,8 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
 
   /** Creates the table, or replaces its definition. */
   async define(definition: Schemas['Definition'] = {}, options: WriteOptions = {}): Promise<Schemas['TableDefined']> {
-    return this.dispatcher.json(write('PUT', this.#path, options, json(definition)))
+    options = optionsFrom(options, WRITE, 'define')
+    return this.dispatcher.json(write('PUT', this.#path, options, json(definition, 'definition')))
   }
 
   /**
@@ -197,17 +203,19 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     { name, ...column }: Schemas['Column'],
     options: WriteOptions | WriteOptions & { erase?: boolean } = {},
   ): Promise<Schemas['Table']> {
-    const content = { ...json(column), query: 'erase' in options && options.erase ? { erase: 'true' } : {} }
-    return this.dispatcher.json(write('PUT', `${this.#path}/columns/${segment(name)}`, options, content))
+    options = optionsFrom(options, ADD_COLUMN, 'addColumn')
+    const content = { ...json(column, 'column'), query: 'erase' in options && options.erase ? { erase: 'true' } : {} }
+    return this.dispatcher.json(write('PUT', `${this.#path}/columns/${segment(name, 'column.name')}`, options, content))
   }
 
   async dropColumn(name: string, options: WriteOptions = {}): Promise<Schemas['Table']> {
-    return this.dispatcher.json(write('DELETE', `${this.#path}/columns/${segment(name)}`, options))
+    options = optionsFrom(options, WRITE, 'dropColumn')
+    return this.dispatcher.json(write('DELETE', `${this.#path}/columns/${segment(name, 'name')}`, options))
   }
 
   /** Builds conditions and operations on a row, for `transact`. */
   row(key: string): RowSteps<T> {
-    return new RowSteps(this.#name, key, value => this.#checked(value))
+    return new RowSteps(this.#name, key, (value, argument) => this.#checkDates(value, argument))
   }
 
   get(key: string, options: ReadOptions = {}): Promise<Row<T> | undefined> {
@@ -215,19 +223,45 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   }
 
   async put(key: string, value: T, options: PutOptions = {}): Promise<Schemas['Written']> {
-    return this.writeRow('PUT', key, options, json(this.#checked(value)))
+    return this.writeRow('PUT', key, optionsFrom(options, PUT, 'put'), this.#json(value, 'value'))
   }
 
   /** Adds a row under a generated key. */
   async insert(value: T, options: Omit<PutOptions, 'ifRevision'> = {}): Promise<Schemas['Posted']> {
-    const content = { ...json(this.#checked(value)), query: lifetimeOf(options) }
+    options = optionsFrom(options, INSERT, 'insert')
+    const content = { ...this.#json(value, 'value'), query: lifetimeOf(options) }
     return this.dispatcher.json(write('POST', `${this.#path}/rows`, options, content))
   }
 
-  /** Changes some members of a row. It fails with the code `absent` if there is no such row. */
-  async patch(key: string, patch: Patch<T>, options: RowWriteOptions = {}): Promise<Schemas['Written']> {
+  /**
+   * Changes some fields of a row, by a merge patch or by steps: `steps => steps.set(['lines', 0, 'count'], 2)`. Steps
+   * require state version 9. It fails with the code `absent` if there is no such row.
+   */
+  async patch(
+    key: string, patch: Patch<T> | ((steps: PatchSteps<T>) => unknown), options: RowWriteOptions = {},
+  ): Promise<Schemas['Written']> {
+    const changes = typeof patch === 'function' ? stepsOf(patch as (steps: PatchSteps<T>) => unknown) : patch
     const headers = { 'Content-Type': 'application/merge-patch+json' }
-    return this.writeRow('PATCH', key, options, { ...json(this.#checked(patch)), headers })
+    return this.writeRow('PATCH', key, optionsFrom(options, PUT, 'patch'), { ...this.#json(changes, 'patch'), headers })
+  }
+
+  /**
+   * Reads a row, changes it, and writes it back, retrying until `timeout` if another client has changed it meanwhile.
+   * The row keeps its lease or TTL, and the stored form of all that did not change. A leaderless table rejects this.
+   * @param change Gets the row's value, or `undefined` if there is none, and may be called several times. It returns
+   * the whole new value, or changes its argument in place. If it does neither, nothing is written.
+   * @returns The row as it was written, or `undefined` if nothing was written.
+   */
+  update(key: string, change: (value: T | undefined) => T | Promise<T>, options?: UpdateOptions): Promise<Row<T>>
+  update(
+    // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- A change in place returns nothing.
+    key: string, change: (value: T | undefined) => T | void | Promise<T | void>, options?: UpdateOptions,
+  ): Promise<Row<T> | undefined>
+  async update(key: string, change: (value: T | undefined) => unknown, options?: UpdateOptions) {
+    if (typeof change !== 'function') throw wrongType('change', 'a function', change)
+    const revive = (row: T) => this.#withDates(row)
+    const row = await update(this.dispatcher, this.pathOf(key), revive, change, optionsFrom(options, UPDATE, 'update'))
+    return row && { key, ...row }
   }
 
   /** @internal */
@@ -243,9 +277,14 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     return row
   }
 
-  /** JSON would write an invalid `Date` as null. */
-  #checked<V>(row: V): V {
-    for (const column of this.#dates) operand((row as Record<string, unknown>)[column] ?? null)
+  #json(row: unknown, argument: string) {
+    return json(this.#checkDates(row, argument), argument)
+  }
+
+  /** An invalid `Date` in these columns is a `RangeError`, as in a filter. */
+  #checkDates<V>(row: V, argument: string): V {
+    if (!isObject(row)) return row
+    for (const column of this.#dates) operand((row as Record<string, unknown>)[column] ?? null, `${argument}.${column}`)
     return row
   }
 }
@@ -268,25 +307,13 @@ export class KeyValues extends Rows<Schemas['Item'], RangeOptions> {
   async put(
     key: string, value: string | Uint8Array, options: PutOptions & { contentType?: string } = {},
   ): Promise<Schemas['Written']> {
-    const isText = typeof value === 'string'
+    options = optionsFrom(options, KV_PUT, 'put')
+    const body = bodyFrom(value, 'value')
+    const isText = typeof body === 'string'
     const type = options.contentType ?? (isText ? 'text/plain; charset=utf-8' : 'application/octet-stream')
-
-    // A retry must send the same bytes, even if the caller has reused its buffer.
-    const body = isText ? value : new Uint8Array(value)
     return this.writeRow('PUT', key, options, { body, headers: { 'Content-Type': type } })
   }
 }
 
 const queryOf = ({ prefix, start, end, where, index }: Range): Query =>
   ({ prefix, start, end, where: where?.map(filterText), index })
-
-const lifetimeOf = ({ ttl, lease }: PutOptions): Query => ({ ttl: duration(ttl), lease })
-
-async function unlessAbsent<T>(call: Promise<T>): Promise<T | undefined> {
-  try {
-    return await call
-  } catch (error) {
-    if (hasCode(error, 'absent')) return undefined
-    throw error
-  }
-}

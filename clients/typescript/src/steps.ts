@@ -1,44 +1,54 @@
+import { LIFETIME, optionsFrom } from './arguments/options.js'
+import { checkJson, textInJsonFrom } from './arguments/values.js'
 import { type Comparison, operand } from './filters.js'
 import { duration } from './options.js'
+import { type PatchSteps, stepsOf } from './patches.js'
 import type { Patch, PutOptions } from './rows.js'
 import type { Schemas } from './schemas.js'
 
 /** The conditions and operations on one row, for `transact`. Nothing is sent here. */
 export class RowSteps<T> {
   readonly #address: { table: string, key: string }
-  readonly #checked: <V>(value: V) => V
+  readonly #checkDates: <V>(value: V, argument: string) => V
 
   /** @internal */
-  constructor(table: string, key: string, checked: <V>(value: V) => V) {
-    this.#address = { table, key }
-    this.#checked = checked
+  constructor(table: string, key: string, checkDates: <V>(value: V, argument: string) => V) {
+    this.#address = { table, key: textInJsonFrom(key, 'key') }
+    this.#checkDates = checkDates
   }
 
   exists(exists = true): Schemas['Condition'] {
-    return { ...this.#address, exists }
+    return { ...this.#address, exists: checkJson(exists, 'exists') }
   }
 
   atRevision(revision: number): Schemas['Condition'] {
-    return { ...this.#address, revision }
+    return { ...this.#address, revision: checkJson(revision, 'revision') }
   }
 
   where<K extends keyof T & string>(column: K, op: Comparison, value: T[K] | null): Schemas['Condition'] {
-    return { ...this.#address, column, op, value: operand(value) }
+    return { ...this.#address, column: textInJsonFrom(column, 'column'), op, value: operand(value, 'value') }
   }
 
-  put(value: T, { ttl, lease }: Pick<PutOptions, 'ttl' | 'lease'> = {}): Schemas['Operation'] {
-    return { op: 'put', ...this.#address, value: this.#checked(value), ttl: duration(ttl), lease }
+  put(value: T, options: Pick<PutOptions, 'ttl' | 'lease'> = {}): Schemas['Operation'] {
+    const { ttl, lease } = optionsFrom(options, LIFETIME, 'put')
+    return { op: 'put', ...this.#address, value: this.#checked(value, 'value'), ttl: duration(ttl), lease }
   }
 
-  patch(patch: Patch<T>): Schemas['Operation'] {
-    return { op: 'patch', ...this.#address, value: this.#checked(patch) }
+  /** It takes a merge patch, or a function that names `set` and `remove` steps. */
+  patch(patch: Patch<T> | ((steps: PatchSteps<T>) => unknown)): Schemas['Operation'] {
+    const value = typeof patch === 'function' ? stepsOf(patch as (steps: PatchSteps<T>) => unknown) : patch
+    return { op: 'patch', ...this.#address, value: this.#checked(value, 'patch') }
   }
 
   add(column: keyof T & string, by: number): Schemas['Operation'] {
-    return { op: 'add', ...this.#address, column, by }
+    return { op: 'add', ...this.#address, column: textInJsonFrom(column, 'column'), ...checkJson({ by }, 'add') }
   }
 
   delete(): Schemas['Operation'] {
     return { op: 'delete', ...this.#address }
+  }
+
+  #checked<V>(value: V, argument: string): V {
+    return checkJson(this.#checkDates(value, argument), argument)
   }
 }

@@ -1,3 +1,4 @@
+import { textFrom } from '../arguments/values.js'
 import { RaftClusterError } from '../errors.js'
 import type { Problem } from '../schemas.js'
 import type { Owner } from './owner.js'
@@ -59,6 +60,9 @@ const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
 export const textOf = (reply: Reply) => decoder.decode(reply.body)
 
+/** The revision of a row that was read. A proxy that compresses makes the ETag weak. */
+export const revisionOf = (reply: Reply) => Number(/\d+/.exec(reply.headers.get('ETag') ?? '')?.[0])
+
 /** The body of a successful response. */
 export function jsonOf(reply: Reply, call: Call): unknown {
   try {
@@ -70,7 +74,9 @@ export function jsonOf(reply: Reply, call: Call): unknown {
 }
 
 /** A key or name as one segment of a path. */
-export function segment(name: string): string {
+export function segment(given: string, argument: string): string {
+  const name = textFrom(given, argument)
+
   // A URL resolves these, also when they are percent-encoded. A delete of the row ".." would delete its table.
   if (name === '' || name === '.' || name === '..') throw new RangeError(`"${name}" is not valid in a URL path.`)
   return encodeURIComponent(name)

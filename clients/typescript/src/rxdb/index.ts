@@ -2,6 +2,8 @@ import { deepEqual, errorToPlainJson, newRxError } from 'rxdb'
 import type { ReplicationOptions, RxCollection, WithDeleted } from 'rxdb'
 import { replicateRxCollection, type RxReplicationState } from 'rxdb/plugins/replication'
 import { Subject } from 'rxjs'
+import { callback, type Checks, flag, optionsFrom, text, unchecked } from '../arguments/options.js'
+import { textFrom } from '../arguments/values.js'
 import { Owner } from '../calls/owner.js'
 import { sleep, within } from '../calls/time.js'
 import type { RaftCluster } from '../client.js'
@@ -44,6 +46,12 @@ export interface RaftClusterReplication<T> extends RxReplicationState<T, Checkpo
   discard(id: string): Promise<void>
 }
 
+const OPTIONS: Checks<RaftClusterReplicationOptions<Row>> = {
+  client: unchecked, collection: unchecked, table: text, prefix: textFrom, readOnly: flag, copyDocuments: flag,
+  singleUser: flag, onRefused: callback, replicationIdentifier: text, live: flag, retryTime: unchecked,
+  waitForLeadership: flag, toggleOnDocumentVisible: flag, autoStart: flag,
+}
+
 /** For how many milliseconds a local write waits to learn who is signed in. */
 const USER_TIMEOUT = 1000
 
@@ -60,8 +68,13 @@ function untilDone(work: () => Promise<void>): () => Promise<void> {
 
 /** Replicates an RxDB collection with the rows of a table. */
 export function replicateRaftCluster<T>(options: RaftClusterReplicationOptions<T>): RaftClusterReplication<T> {
+  const known = optionsFrom(options, OPTIONS, 'replicateRaftCluster')
+
+  // A later RxDB may have more options, so it gets the unknown ones too.
+  const all = { ...options, ...known } as unknown as RaftClusterReplicationOptions<Row>
+
   // The adapter treats every document as a JSON object. Only the caller knows its type.
-  return replicate(options as unknown as RaftClusterReplicationOptions<Row>) as unknown as RaftClusterReplication<T>
+  return replicate(all) as unknown as RaftClusterReplication<T>
 }
 
 function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterReplication<Row> {

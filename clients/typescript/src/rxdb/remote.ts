@@ -4,9 +4,9 @@ import type { Owner } from '../calls/owner.js'
 import { after, onAbort } from '../calls/time.js'
 import { hasCode, isOtherHistory, RaftClusterError } from '../errors.js'
 import { follow } from '../feed.js'
+import { membersOf, stringifyWith } from '../json.js'
 import { JSON_TYPE } from '../options.js'
 import type { Schemas } from '../schemas.js'
-import { membersOf, stringifyWith } from './json.js'
 import type { Checkpoint, Refusal, Row, Write } from './types.js'
 
 const MAXIMUM_KEY = 1024
@@ -55,7 +55,7 @@ export class Remote {
   constructor(dispatcher: Dispatcher, table: string, prefix: string, signal: AbortSignal) {
     this.#dispatcher = dispatcher
     this.#table = table
-    this.#path = `/v1/tables/${segment(table)}`
+    this.#path = `/v1/tables/${segment(table, 'options.table')}`
     this.#signal = signal
     this.prefix = prefix
   }
@@ -153,7 +153,7 @@ export class Remote {
 
     // No URL's path can end in these keys.
     const isListed = key === '.' || key === '..'
-    const call = this.#call(`${this.#path}/rows${isListed ? `?prefix=${key}&limit=1` : `/${segment(key)}`}`)
+    const call = this.#call(`${this.#path}/rows${isListed ? `?prefix=${key}&limit=1` : `/${segment(key, 'key')}`}`)
     let reply: Reply
     try {
       reply = await this.#dispatcher.send(call)

@@ -1,6 +1,7 @@
 import { deepEqual } from 'rxdb'
+import { checkJson } from '../arguments/values.js'
+import { membersOf } from '../json.js'
 import type { Schemas } from '../schemas.js'
-import { membersOf } from './json.js'
 import type { Remote } from './remote.js'
 import type { Refusals, Row, Write } from './types.js'
 import type { Uploads } from './uploads.js'
@@ -66,18 +67,25 @@ export class Writer {
       return new Map(changes.map(({ id }) => [id, { code: 'forbidden', ...remote.locate(id), columns: [], detail }]))
     }
     const { merging } = remote.definition ?? await remote.readDefinition()
-    const conflicts: Refusals = new Map()
+    const refusals: Refusals = new Map()
     const rebased = await Promise.all(changes.map(async change => {
       const { id, base, value } = change
+      try {
+        checkJson(value, 'document')
+      } catch (error) {
+        // An error would block all other documents.
+        refusals.set(id, { code: 'malformed', ...remote.locate(id), columns: [], detail: (error as Error).message })
+        return change
+      }
       const changed = value ? merging.filter(differsIn(base, value)) : []
       const row = changed.length > 0 && (await remote.read(id)).row
       const met = row ? changed.filter(differsIn(base, row)) : []
       if (!row || !value || met.length === 0) return change
       const columns = met.filter(differsIn(value, row)).map(({ name }) => name)
-      if (columns.length > 0) conflicts.set(id, { code: 'conflict', ...remote.locate(id), columns })
+      if (columns.length > 0) refusals.set(id, { code: 'conflict', ...remote.locate(id), columns })
       return { ...change, base: { ...base, ...Object.fromEntries(met.map(({ name }) => [name, value[name]])) } }
     }))
-    return new Map([...conflicts, ...await this.#uploads.send(rebased.filter(({ id }) => !conflicts.has(id)))])
+    return new Map([...refusals, ...await this.#uploads.send(rebased.filter(({ id }) => !refusals.has(id)))])
   }
 }
 

@@ -95,6 +95,27 @@ async function indexes({ client, name }) {
   equal(await codeOf(orders.ensure({ columns: [{ name: 'paid', type: 'string' }] })), 'table-conflict')
 }
 
+async function updates({ client, name }) {
+  const table = client.table(name)
+  await table.define({ columns: [{ name: 'n', type: 'number', default: 0 }, { name: 'more', type: 'any' }] })
+  equal((await table.update('k', () => ({ more: { lines: [{ count: 1 }, 2], note: 'a' } }))).value.n, 0)
+  await table.update('k', row => row, { ttl: 600_000 })
+  const [{ lease }] = (await table.page()).items
+  await Promise.all(Array.from({ length: 8 }, () => table.update('k', row => void row.n++)))
+  await table.patch('k', steps => steps.set(['more', 'lines', 0, 'count'], null).remove(['more', 'note']))
+  await client.transact({ then: [table.row('k').patch(steps => steps.remove(['more', 'lines', 1]))] })
+  await table.patch('k', () => undefined)
+  const [row] = (await table.page()).items
+  equal([row.value, lease > 0, row.lease], [{ n: 8, more: { lines: [{ count: null }] } }, true, lease])
+  equal(await codeOf(table.patch('k', steps => steps.set(['more', 'lines', 5], 1))), 'conflict')
+
+  const carts = client.table(`${name}_carts`)
+  await carts.define({ leaderless: {} })
+  await carts.put('a', { n: 1 })
+  for (const key of ['a', 'b']) equal(await codeOf(carts.update(key, () => ({ n: 2 }))), 'malformed')
+  equal([(await carts.get('a')).value, await carts.get('b')], [{ n: 1 }, undefined])
+}
+
 async function locks({ client, name }) {
   const job = `${name}/a job;é`
   const lock = await client.lock(job, { ttl: TIMEOUT, guard: [`${name}/`] })
@@ -163,11 +184,14 @@ const failover = fault => async ({ client, control, name }) => {
   const lock = await client.lock(name, { ttl: TIMEOUT })
   const waiting = client.lock(name, { ttl: TIMEOUT })
 
+  const counters = client.table(name)
+  await counters.define()
   let [added, goal, slowest] = [0, Infinity, 0]
   const writers = Promise.all([1, 2, 3, 4].map(async () => {
     while (added < goal) {
       const startedAt = Date.now()
       await client.transact({ then: [{ op: 'add', key: name }] }, { lock })
+      await counters.update('k', row => ({ n: (row?.n ?? 0) + 1 }))
       slowest = Math.max(slowest, Date.now() - startedAt)
       added++
     }
@@ -178,7 +202,7 @@ const failover = fault => async ({ client, control, name }) => {
   await writers
 
   // Each write counted once, and the feed has each once and in order.
-  equal(Number((await client.kv.get(name)).value), added)
+  equal([Number((await client.kv.get(name)).value), (await counters.get('k')).value.n], [added, added])
   await Promise.race([following, until(() => seen.length >= added)])
   equal(seen, Array.from({ length: added }, (_, at) => at + 1))
   equal(lock.lost.aborted, false)
@@ -212,7 +236,7 @@ async function nearest({ nodes, control, name }) {
 
 export async function runAll(platform, control) {
   const scenarios = {
-    rows, indexes, locks, revokedToken, rateLimit, nearest,
+    rows, indexes, updates, locks, revokedToken, rateLimit, nearest,
     killedLeader: failover('kill'), frozenLeader: failover('freeze'),
   }
   const token = await control('token', { role: 'admin' })

@@ -19,6 +19,49 @@ await orders.patch('a', { placed: new Date() })
 await client.transact({ then: [orders.row('a').patch({ placed: page.items[0].value.placed })] })
 await client.table('any', { dates: ['at'] }).put('a', { at: new Date(), other: 1 })
 
+interface Order {
+  placed: Date
+  note?: string
+  lines: { count: number, gift: boolean | null }[]
+  prices: Record<string, number>
+  byYear: Record<number, string>
+  parent?: Order
+}
+const typed = client.table<Order>('orders')
+const at: number = 1
+await typed.patch('a', steps => steps
+  .set(['lines', at, 'count'], 2).set(['parent', 'parent', 'placed'], new Date()).set(['prices', role], 1)
+  .set(['byYear', '2027'], 'a').remove(['note']).remove(['lines', 0]).remove(['lines', 0, 'gift']).remove(['prices', 'a']))
+typed.row('a').patch(steps => {
+  steps.set(['note'], 'a')
+  // @ts-expect-error A path has the row's names.
+  steps.set(['lines', 0, 'cuont'], 2)
+  // @ts-expect-error A value has its path's type.
+  steps.set(['lines', 0, 'count'], '2')
+  // @ts-expect-error Only an array has indexes.
+  steps.set(['note', 0], 'a')
+  // @ts-expect-error A path ends at a Date.
+  steps.remove(['placed', 'getTime'])
+  // @ts-expect-error Undefined is not a value.
+  steps.set(['note'], undefined)
+  // @ts-expect-error A required property stays.
+  steps.remove(['lines', 0, 'count'])
+  // @ts-expect-error A path is not empty.
+  steps.remove([])
+})
+await client.table('any').patch('a', steps => steps.set(['a', 0, 'b'], 1).remove(['c']))
+const done: boolean = (await todos.update('a', todo => ({ title: 'Tea', ...todo, done: true }))).value.done
+const changed = await todos.update('a', async todo => {
+  if (todo) todo.done = done
+}, { lock })
+await todos.update('a', todo => todo && { ...todo, done })
+
+// @ts-expect-error An update in place may write nothing.
+changed.revision.toFixed()
+
+// @ts-expect-error An update returns the whole row.
+await todos.update('a', () => ({ done: true }))
+
 // @ts-expect-error A filter has its column's type.
 await orders.count({ where: [['placed', 'ge', 7]] })
 

@@ -263,6 +263,17 @@ for (const id of rejected) await odd.replication.discard(id)
 await request('PUT', '/v1/tables/odd/rows/news', { title: 'news' })
 await allShow('.=odd ..=odd news=news', odd)
 
+// A document that JSON would change stays a draft, and blocks no other.
+await odd.todos.bulkInsert([{ id: 'nan', title: 'nan', hours: [NaN] }, { id: 'fine', title: 'fine' }])
+await until(async () => (await odd.replication.refused()).length === 1)
+const [{ refusal }] = await odd.replication.refused()
+assert.deepEqual([refusal.code, refusal.detail], ['malformed', 'document.hours[0] is NaN, which JSON cannot hold.'])
+assert.deepEqual(await Promise.all(['nan', 'fine'].map(id => odd.client.table('odd').count({ prefix: id }))), [0, 1])
+for (const wrong of [{ table: undefined }, { prefix: null }, { prefix: {} }, { readOnly: 'no' }]) {
+  const options = { client: odd.client, collection: odd.todos, table: 'odd', ...wrong }
+  assert.throws(() => replicateRaftCluster(options), TypeError)
+}
+
 // RxDB limits the number of open collections.
 for (const database of databases) await database.close()
 

@@ -1,0 +1,157 @@
+// Decides which keys, names and values the client can send unchanged. JavaScript callers have no compiler, and
+// `JSON.stringify`, `String` and `Uint8Array` silently turn whatever they get into something else.
+
+/** The kind of an object, such as `Map`. Unlike `instanceof`, it also works for values of another realm. */
+export const tagOf = (value: unknown) => Object.prototype.toString.call(value).slice('[object '.length, -1)
+
+export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
+
+/** Whether it is an instance of no class, in any realm. */
+function isPlain(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  return prototype === null || Object.getPrototypeOf(prototype) === null
+}
+
+/** An error does not show strings, because they may be secret or long. */
+function describe(value: unknown): string {
+  if (value === undefined || value === null || typeof value === 'number') return String(value)
+  if (!isObject(value)) return `a ${typeof value}`
+  const isInstance = tagOf(value) === 'Object' && !isPlain(value)
+  return `an object of type ${isInstance ? value.constructor.name : tagOf(value)}`
+}
+
+export const wrongType = (argument: string, expected: string, value: unknown) =>
+  new TypeError(`${argument} must be ${expected}, but is ${describe(value)}.`)
+
+/** With the flag `u`, a pair is one character outside this range. */
+const LONE_SURROGATE = /[\ud800-\udfff]/u
+const NOT_UNICODE = 'contains a lone surrogate, which UTF-8 cannot encode'
+
+function wellFormed(text: string, argument: string): string {
+  if (LONE_SURROGATE.test(text)) throw new TypeError(`${argument} ${NOT_UNICODE}.`)
+  return text
+}
+
+/** The text of these does not identify them. That of a `Date` depends on the time zone, and lacks the milliseconds. */
+const AMBIGUOUS = /^(Date|RegExp|Error|Symbol|\w*Array)$/
+
+/** A key or name as text. It may be a number, or an object with a `toString` of its own, such as a URL or an id. */
+export function textFrom(value: unknown, argument: string): string {
+  if (typeof value === 'string') return wellFormed(value, argument)
+  if (typeof value === 'bigint' || typeof value === 'boolean' || Number.isFinite(value)) return String(value)
+  const tag = tagOf(value)
+  if (isObject(value) && tag === 'Number') return textFrom(Number(value), argument)
+  if (isObject(value) && ('toString' in value || Symbol.toPrimitive in value)) {
+    // eslint-disable-next-line @typescript-eslint/no-base-to-string -- The next lines reject the default text.
+    const text = String(value)
+
+    // The text of a Buffer is its content, if that is UTF-8.
+    const isExact = tag === 'Uint8Array' && new TextEncoder().encode(text).join() === (value as Uint8Array).join()
+    if (isExact || !(AMBIGUOUS.test(tag) || text.startsWith('[object '))) return wellFormed(text, argument)
+  }
+  throw wrongType(argument, 'a string', value)
+}
+
+/** A key in the JSON of a transaction, where `toJSON` applies. */
+export function textInJsonFrom(value: unknown, argument: string): string {
+  const shown = afterToJson(value, 'key')
+  return textFrom(typeof shown === 'string' ? shown : value, argument)
+}
+
+const BYTES = ['Uint8Array', 'Uint8ClampedArray', 'Int8Array', 'ArrayBuffer', 'SharedArrayBuffer']
+
+const isByte = (value: unknown) => typeof value === 'number' && (value & 0xff) === value
+
+/** A value of `kv`. Bytes are copied, because a retry must send the same even if the caller has reused its buffer. */
+export function bodyFrom(value: unknown, argument: string): string | Uint8Array {
+  if (typeof value === 'string') return wellFormed(value, argument)
+  const tag = tagOf(value)
+  if (!BYTES.includes(tag) && !(Array.isArray(value) && Array.from(value).every(isByte))) {
+    throw wrongType(argument, 'a string or bytes (use String or JSON.stringify)', value)
+  }
+  const bytes = new Uint8Array(value as Uint8Array)
+  return tag.endsWith('Buffer') ? bytes.slice() : bytes
+}
+
+/** Returns the value if its JSON says all that it holds. A property may be undefined, and is then omitted. */
+export function checkJson<T>(value: T, argument: string): T {
+  const loss = findLoss(value, '', [])
+  if (!loss) return value
+  throw new TypeError(`${argument}${loss.path} ${loss.reason}.`)
+}
+
+export const jsonFrom = (value: unknown, argument: string) => JSON.stringify(checkJson(value, argument))
+
+/** What `JSON.stringify` writes in place of a value. */
+export function afterToJson(value: unknown, key: string | number): unknown {
+  if (!isObject(value) && typeof value !== 'bigint') return value
+  const { toJSON } = value as { toJSON?: unknown }
+  return typeof toJSON === 'function' ? toJSON.call(value, String(key)) : value
+}
+
+/** The path is built only on the way out of a failed check, so a valid value costs no strings. */
+interface Loss { path: string, reason: string }
+
+const unfit = (what: string): Loss => ({ path: '', reason: `is ${what}, which JSON cannot hold` })
+
+/** @param parents The objects that contain this value. */
+function findLoss(given: unknown, key: string | number, parents: object[], mayOmit = false): Loss | undefined {
+  const value = afterToJson(given, key)
+  if (typeof value === 'string') return LONE_SURROGATE.test(value) ? { path: '', reason: NOT_UNICODE } : undefined
+  if (value === null) return given !== null && tagOf(given) === 'Date' ? unfit('an invalid Date') : undefined
+  if (typeof value === 'boolean' || Number.isFinite(value) || (value === undefined && mayOmit)) return undefined
+  if (!isObject(value)) return unfit(describe(value))
+  if (parents.includes(value)) return unfit('a circular reference')
+
+  parents.push(value)
+  const loss = Array.isArray(value) ? findLossInArray(value, parents) : findLossInObject(value, parents)
+  parents.pop()
+  return loss
+}
+
+function findLossInArray(array: unknown[], parents: object[]): Loss | undefined {
+  for (let at = 0; at < array.length; at++) {
+    const loss = findLoss(array[at], at, parents)
+    if (loss) return { ...loss, path: `[${at}]${loss.path}` }
+  }
+  return undefined
+}
+
+const BOXED = ['String', 'Number', 'Boolean']
+
+function findLossInObject(object: object, parents: object[]): Loss | undefined {
+  const [tag, names] = [tagOf(object), Object.keys(object)]
+  if (tag !== 'Object' && BOXED.includes(tag)) return findLoss(object.valueOf(), '', parents)
+  if (hidesContent(object, tag, names.length > 0)) return unfit(describe(object))
+  for (const name of names) {
+    const value = (object as Record<string, unknown>)[name]
+
+    // A function in a field of a class is a method, and not data.
+    if (typeof value === 'function' && (name === 'toJSON' || !isPlain(object))) continue
+    const loss = LONE_SURROGATE.test(name)
+      ? { path: '', reason: `has a name that ${NOT_UNICODE}` }
+      : findLoss(value, name, parents, true)
+    if (!loss) continue
+    return { ...loss, path: (/^[a-z_$][\w$]*$/i.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`) + loss.path }
+  }
+  return undefined
+}
+
+/** Whether it is a `Map`, `Promise`, `Blob` or the like. An application's class may have a tag too, but has fields. */
+export function isBuiltIn(object: object): boolean {
+  const tag = tagOf(object)
+  if (tag === 'Object') return false
+  return Object.keys(object).length === 0 || Symbol.iterator in object || ['Error', 'Promise'].includes(tag)
+}
+
+/** Whether its data is elsewhere than in its own enumerable properties, which are all that JSON writes. */
+function hidesContent(object: object, tag: string, hasProperties: boolean): boolean {
+  if (tag !== 'Object') return isBuiltIn(object)
+  if (hasProperties) return false
+
+  // It has only private fields behind getters, or inherits all its data.
+  const inherited = Object.getPrototypeOf(object) as object | null
+  if (inherited === null || isPlain(object)) return false
+  return Symbol.iterator in object || Object.values(Object.getOwnPropertyDescriptors(inherited))
+    .some(property => 'get' in property || (property.enumerable && typeof property.value !== 'function'))
+}

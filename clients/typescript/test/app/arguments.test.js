@@ -1,0 +1,275 @@
+// Each public call gets values of every type. It must send what the caller meant, or throw before it sends anything.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { inspect, isDeepStrictEqual } from 'node:util'
+import * as exported from 'raftcluster'
+import { nested, SAMPLES } from './values.js'
+
+const { RaftCluster, Session } = exported
+
+function open(options) {
+  const sent = []
+  async function fetch(target, { method, headers, body }) {
+    // These differ from call to call.
+    const shown = [...headers].filter(([name, value]) => name !== 'raft-wait' && !/^[\da-f]{32}$/.test(value))
+    sent.push({ method, target: target.replace(/owner=\w+|wait=\d+/g, ''), headers: shown, body })
+    const reply = { items: [], building: [], fence: 1, lease: 1, revision: 1, changes: [{}] }
+    return new Response(`${JSON.stringify(reply)}\n`, { headers: { ETag: '"1"' } })
+  }
+  const client = new RaftCluster({ nodes: 'http://a', timeout: 100_000, fetch, ...options })
+  const table = client.table('t')
+  return { sent, client, table, kv: client.kv, row: table.row('k'), run: step => client.transact({ then: [step] }) }
+}
+
+const first = async items => (await Promise.all([items.next(), items.return()]))[0]
+const locked = async (client, ...args) => (await client.lock(...args)).release()
+
+/** For each call, how to pass a value `v` as each of its arguments, and how to pass the options `o`. */
+const CALLS = {
+  'Rows.list': { options: ({ table }, o) => first(table.list(o)), takes: ['prefix', 'start', 'end', 'index'] },
+  'Rows.page': {
+    options: ({ kv }, o) => kv.page(o), takes: ['prefix', 'after', 'pageSize'],
+    text: [({ table }, v) => table.page({ where: [[v, 'eq', 1]] })],
+    json: [({ table }, v) => table.page({ where: [['c', 'eq', v]] })],
+  },
+  'Rows.count': { options: ({ table }, o) => table.count(o), takes: ['prefix'] },
+  'Rows.delete': { text: [({ kv }, v) => kv.delete(v)], options: ({ table }, o) => table.delete('k', o) },
+  'KeyValues.get': { text: [({ kv }, v) => kv.get(v)], options: ({ kv }, o) => kv.get('k', o) },
+  'KeyValues.getBytes': { text: [({ kv }, v) => kv.getBytes(v)], options: ({ kv }, o) => kv.getBytes('k', o) },
+  'KeyValues.put': {
+    text: [({ kv }, v) => kv.put(v, 'v')], body: [({ kv }, v) => kv.put('k', v)],
+    options: ({ kv }, o) => kv.put('k', 'v', o), takes: ['ttl'],
+  },
+  'Table.get': { text: [({ table }, v) => table.get(v)], options: ({ table }, o) => table.get('k', o) },
+  'Table.put': {
+    text: [({ table }, v) => table.put(v, {})], json: [({ table }, v) => table.put('k', v)],
+    options: ({ table }, o) => table.put('k', {}, o), takes: ['ttl'],
+  },
+  'Table.insert': { json: [({ table }, v) => table.insert(v)], options: ({ table }, o) => table.insert({}, o) },
+  'Table.patch': {
+    text: [({ table }, v) => table.patch(v, {})], json: [({ table }, v) => table.patch('k', { list: [v] })],
+    options: ({ table }, o) => table.patch('k', {}, o),
+  },
+  'Table.update': {
+    text: [({ table }, v) => table.update(v, () => ({}))],
+    json: [
+      ({ table }, v) => table.update('k', row => ({ ...row, list: [v] })),
+      ({ table }, v) => table.update('k', row => void row.items.push(v)),
+    ],
+    options: ({ table }, o) => table.update('k', () => ({}), o), takes: ['ttl'],
+  },
+  'Table.ensure': { json: [({ table }, v) => table.ensure([v])], options: ({ table }, o) => table.ensure({}, o) },
+  'Table.define': { json: [({ table }, v) => table.define([v])], options: ({ table }, o) => table.define({}, o) },
+  'Table.addColumn': {
+    text: [({ table }, name) => table.addColumn({ name })],
+    json: [({ table }, v) => table.addColumn({ name: 'c', default: [v] })],
+    options: ({ table }, o) => table.addColumn({ name: 'c' }, o),
+  },
+  'Table.dropColumn': {
+    text: [({ table }, v) => table.dropColumn(v)], options: ({ table }, o) => table.dropColumn('c', o),
+  },
+  'Table.row': { textInJson: [({ table, run }, v) => run(table.row(v).put({}))] },
+  'Indexes.create': {
+    text: [({ table }, v) => table.indexes.create(v, {})],
+    json: [({ table }, v) => table.indexes.create('i', { columns: [v] })],
+    options: ({ table }, o) => table.indexes.create('i', {}, o),
+  },
+  'Indexes.list': { options: ({ table }, o) => table.indexes.list(o) },
+  'Indexes.drop': {
+    text: [({ table }, v) => table.indexes.drop(v)], options: ({ table }, o) => table.indexes.drop('i', o),
+  },
+  'RowSteps.exists': { json: [({ row, run }, v) => run(row.exists([v]))] },
+  'RowSteps.atRevision': { json: [({ row, run }, v) => run(row.atRevision(v))] },
+  'RowSteps.where': {
+    textInJson: [({ row, run }, v) => run(row.where(v, 'eq', 1))],
+    json: [({ row, run }, v) => run(row.where('c', 'eq', v))],
+  },
+  'RowSteps.put': {
+    json: [({ row, run }, v) => run(row.put(v))], options: ({ row, run }, o) => run(row.put({}, o)), takes: ['ttl'],
+  },
+  'RowSteps.patch': { json: [({ row, run }, v) => run(row.patch({ list: [v] }))] },
+  'RowSteps.add': {
+    textInJson: [({ row, run }, v) => run(row.add(v, 1))], json: [({ row, run }, v) => run(row.add('c', [v]))],
+  },
+  'PatchSteps.set': {
+    json: [
+      ({ table }, v) => table.patch('k', steps => steps.set(['c'], v)),
+      ({ row, run }, v) => run(row.patch(steps => steps.set(['c'], v))),
+    ],
+  },
+  'PatchSteps.remove': { segment: [({ table }, v) => table.patch('k', steps => steps.remove(['c', v]))] },
+  'RaftCluster.table': {
+    text: [({ client }, v) => client.table(v).get('k'), ({ client, run }, v) => run(client.table(v).row('k').delete())],
+    options: ({ client }, o) => client.table('t', o).get('k'),
+  },
+  'RaftCluster.transact': {
+    json: [({ run }, v) => run({ op: 'put', key: 'k', value: [v] })],
+    options: ({ client }, o) => client.transact({}, o),
+  },
+  'RaftCluster.follow': { options: ({ client }, o) => first(client.follow(o)), takes: ['table', 'prefix'] },
+  'RaftCluster.lock': {
+    text: [({ client }, v) => locked(client, v), ({ client }, v) => locked(client, 'l', { guard: [v] })],
+    options: ({ client }, o) => locked(client, 'l', o), takes: ['guardTable'],
+  },
+  'RaftCluster.request': {
+    json: [({ client }, v) => client.request('POST', '/v1/batch', { body: { items: [v] } })],
+    options: ({ client }, o) => client.request('POST', '/v1/batch', o),
+  },
+}
+
+/** These are internal, or take no key or value. `test/rxdb/stories.js` covers the documents of RxDB. */
+const OTHERS = [
+  'RaftCluster.session', 'RaftCluster.status', 'RaftCluster.as', 'RaftCluster.forgetToken', 'RaftCluster.token',
+  'Rows.revived', 'Rows.readRow', 'Rows.writeRow', 'Rows.pathOf', 'Table.revived', 'RowSteps.delete', 'Lock.release',
+  'Session.token', 'Session.tokenOfOtherSites', 'Session.restart', 'Session.observe',
+]
+
+test('the property tests cover every public call', async () => {
+  const { client, table, row } = open()
+  const [found, seen] = [new Set(), new Set()]
+  const addFunctions = (type, object) =>
+    Object.keys(object).forEach(name => typeof object[name] === 'function' && found.add(`${type}.${name}`))
+  function visit(object) {
+    if (typeof object !== 'object' || seen.has(object) || object === client.dispatcher) return
+    seen.add(object)
+    for (let type = object.constructor; type.prototype; type = Object.getPrototypeOf(type)) {
+      for (const name of Object.getOwnPropertyNames(type.prototype)) {
+        if (name !== 'constructor') found.add(`${type.name}.${name}`)
+      }
+    }
+    addFunctions(object.constructor.name, object)
+    Object.values(object).forEach(visit)
+  }
+  [client, table, row, new Session()].forEach(visit)
+  row.patch(steps => addFunctions('PatchSteps', steps))
+  const lock = await client.lock('l')
+  addFunctions('Lock', lock)
+  await lock.release()
+
+  assert.deepEqual([...found].sort(), [...Object.keys(CALLS), ...OTHERS].sort())
+  assert.deepEqual(Object.keys(exported), ['RaftCluster', 'RaftClusterError', 'Session'])
+})
+
+async function attempt(call, value) {
+  const it = open()
+  const error = await (async () => call(it, value))().then(() => undefined, error => error)
+  return { error, sent: it.sent }
+}
+
+/** @param meant The plain value that `value` stands for, or undefined if it can't be stored. */
+async function check(call, value, meant, path = '') {
+  const { error, sent } = await attempt(call, value)
+  const expect = isMet => isMet || assert.fail(`${call} with ${inspect({ value, error, sent }, { depth: 8 })}`)
+  if (meant !== undefined) {
+    expect(!error && sent.length > 0)
+    expect(value === meant || isDeepStrictEqual(sent, (await attempt(call, meant)).sent))
+    return sent
+  }
+
+  // A filter has always thrown a RangeError for these.
+  const isOperand = error instanceof RangeError && /^JSON has no value/.test(error.message)
+  expect(isOperand || (error instanceof TypeError && / (must be|which) /.test(error.message)))
+  expect(error.message.includes(path))
+  expect(sent.every(({ method }) => method === 'GET' && `${call}`.includes('update')))
+  return sent
+}
+
+const MEANINGS = {
+  text: ({ text }) => text,
+  textInJson: ({ text, json }) => typeof json === 'string' ? json : text,
+  json: ({ json }) => json,
+  body: ({ body }) => body,
+  segment: ({ value, json }) =>
+    value === json && (typeof json === 'string' || Number.isInteger(json)) ? json : undefined,
+}
+
+for (const [name, { options, takes = [], ...slots }] of Object.entries(CALLS)) {
+  test(`${name} sends what was meant, or nothing`, async () => {
+    let state = 125
+    const random = limit => (state = state * 48_271 % 2_147_483_647) % limit
+    for (const [kind, calls] of Object.entries(slots)) {
+      for (const call of calls) {
+        assert.match(inspect((await attempt(call, 'marker')).sent, { depth: 8 }), /marker/)
+        for (const sample of SAMPLES) {
+          const meant = MEANINGS[kind](sample)
+          const [{ target = '', body = '' } = {}] = (await check(call, sample.value, meant)).slice(-1)
+          if (meant !== undefined && kind === 'body') assert.deepEqual(body, meant)
+          if (meant !== undefined && kind === 'json') {
+            assert.ok((decodeURIComponent(target) + body).includes(JSON.stringify(meant)), `${call}: ${body}`)
+          }
+          if (kind !== 'json') continue
+          const { value, json, path } = nested(sample, random)
+          await check(call, value, json, path)
+        }
+      }
+    }
+    for (const option of takes) {
+      const kind = ['ttl', 'pageSize'].includes(option) ? 'number' : 'text'
+      const call = Object.assign((it, value) => options(it, { [option]: value }), { toString: () => `${options}` })
+      for (const sample of SAMPLES.filter(({ value }) => value !== undefined && value !== null)) {
+        await check(call, sample.value, sample.value === true ? undefined : sample[kind])
+      }
+    }
+    if (!options) return
+    for (const wrong of ['prefix', 5, true, ['a'], new Map(), Promise.resolve({}), AbortSignal.abort()]) {
+      await check(options, wrong, undefined, 'The options of')
+    }
+  })
+}
+
+for (const [message, call] of [
+  ['value.lines[1]["unit price"] is NaN, which JSON cannot hold.',
+    ({ table }) => table.put('k', { lines: [0, { 'unit price': NaN }] })],
+  ['transaction.then[0].by is Infinity, which JSON cannot hold.', ({ run }) => run({ op: 'add', by: Infinity })],
+  ['key must be a string, but is undefined.', ({ table }) => table.put(undefined, {})],
+  ['value must be a string or bytes (use String or JSON.stringify), but is 42.', ({ kv }) => kv.put('k', 42)],
+  ['patch is undefined, which JSON cannot hold.', ({ table }) => table.patch('k')],
+  ['options.ifRevision must be an integer, but is null.', ({ kv }) => kv.delete('k', { ifRevision: null })],
+  ['options.idempotencyKey must be a string, but is an object of type Object.',
+    ({ table }) => table.insert({}, { idempotencyKey: { order: 1 } })],
+  ['options.lock must be a lock, but is an object of type Promise.',
+    ({ kv }) => kv.delete('k', { lock: Promise.resolve() })],
+  ['options.session must be a Session, but is a string.', ({ kv }) => kv.delete('k', { session: 'cookie' })],
+  ['session must be a Session, but is a string.', ({ client }) => client.as('token', 'cookie')],
+  ['options.dates must be an array, but is a string.', ({ client }) => client.table('t', { dates: 'placed' })],
+  ['options.erase must be a boolean, but is a string.', ({ table }) => table.addColumn({ name: 'c' }, { erase: 'no' })],
+  ['options.headers must be a plain object, but is an object of type Headers.',
+    ({ client }) => client.request('DELETE', '/v1/kv/k', { headers: new Headers({ 'If-Match': '"1"' }) })],
+  ['The result of patch must be its argument or nothing, but is an object of type Promise.',
+    ({ table }) => table.patch('k', async () => undefined)],
+]) {
+  test(`an error says: ${message.slice(0, 55)}`, async () => {
+    const { error, sent } = await attempt(call)
+    assert.deepEqual([error?.name, error?.message, sent], ['TypeError', message, []])
+  })
+}
+
+test('an unknown option gets one warning that names the nearest', async t => {
+  const warn = t.mock.method(console, 'warn', () => undefined)
+  const { table, sent } = open({ timout: 5 })
+  for (let count = 0; count < 3; count++) await table.put('k', {}, { ifRevison: 1, tenant: 'a', ttl: 100 })
+  await table.count({ prefix: 'a', order: 'desc', pageSize: 5 })
+  assert.equal(sent.length, 4)
+  assert.deepEqual(warn.mock.calls.map(call => call.arguments[0]), [
+    'RaftCluster: new RaftCluster has no option "timout". Did you mean "timeout"?',
+    'RaftCluster: put has no option "ifRevison". Did you mean "ifRevision"?',
+    'RaftCluster: put has no option "tenant".',
+  ])
+})
+
+test('options may be inherited, null, or the false of a condition', async () => {
+  const { table, sent } = open()
+  await table.put('k', {}, Object.create({ ttl: 100 }))
+  await table.put('k', {}, false)
+  await table.page({ prefix: null, after: null, signal: null })
+  assert.deepEqual(sent.map(({ target }) => new URL(target).search), ['?ttl=100ms', '', '?limit=500'])
+})
+
+test('a retry sends the bytes that an ArrayBuffer had at the call', async () => {
+  const { kv, sent } = open()
+  const bytes = Uint8Array.of(1)
+  const written = kv.put('k', bytes.buffer)
+  bytes[0] = 2
+  await written
+  assert.deepEqual([...sent[0].body], [1])
+})
