@@ -60,7 +60,7 @@ GENERATED = {
     "<version>": re.compile(r"^\d+\.\d+\.\d+([-+].*)?$"),
     "/leases/<id>": re.compile(r"/leases/\d+"),
 }
-ONE_ROW = re.compile(r"/v1/(kv|tables/[^/]+/rows)/(?!.*conflicts=true)")
+ONE_ROW = re.compile(r"/v1/(kv|tables/[^/]+/rows)/(?!.*conflicts=[Tt]rue)")
 
 
 def parse(text: str) -> Any:
