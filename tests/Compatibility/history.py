@@ -38,14 +38,18 @@ def build_project(project: Path, directory: Path) -> None:
     subprocess.run(command, cwd=directory, check=True, stdout=sys.stderr)
 
 
-def build_node(release: str) -> Path:
-    """Returns the release's node, which is built once in the user's cache."""
-    directory = CACHE / f"{release}-node"
+def build(release: str, project: str) -> Path:
+    """Returns a checkout of the release in which a project of src is built. That happens once, in the user's cache."""
+    directory = CACHE / f"{release}-{project.lower()}"
     if not (directory / "built").exists():
         extract(release, directory)
-        build_project(directory / "src/Node", directory)
+        build_project(directory / "src" / project, directory)
         (directory / "built").touch()
-    return directory / "src/Node/bin/Release/net10.0/raftcluster-node"
+    return directory
+
+
+def build_node(release: str) -> Path:
+    return build(release, "Node") / "src/Node/bin/Release/net10.0/raftcluster-node"
 
 
 def each(option: str, values: Iterable[str]) -> list[str]:

@@ -1,8 +1,8 @@
-"""Compiles a program that was written for a release against the packages of this checkout."""
+"""Compiles a program that was written for a release against the packages of a checkout."""
 import json
 import shutil
 
-from cluster import HERE, Failed, run
+from cluster import ROOT, Failed, run
 
 PACKAGES = {
     "RaftCluster.Client": "Client",
@@ -29,11 +29,11 @@ PROJECT = """<Project Sdk="Microsoft.NET.Sdk">
 </Project>"""
 
 
-def build(source, folder):
+def build(source, folder, checkout=ROOT, names=PACKAGES):
     """Returns the command that runs the program."""
     references, dependencies = [], {}
-    for name, project in PACKAGES.items():
-        built = HERE.parents[1] / "src" / project / "bin/Release/net10.0"
+    for name in names:
+        built = checkout / "src" / PACKAGES[name] / "bin/Release/net10.0"
         references.append(f'<Reference Include="{built / name}.dll" />')
         for target in json.loads((built / f"{name}.deps.json").read_text())["targets"].values():
             for key, library in target.items():
