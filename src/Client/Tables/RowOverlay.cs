@@ -196,7 +196,7 @@ internal static class RowOverlay
     }
 
     /// <summary>Whether two readings are equal in all fields that the stored element has.</summary>
-    private static bool Agree((JsonNode? First, JsonNode? Second, JsonNode? Stored) element) =>
+    internal static bool Agree((JsonNode? First, JsonNode? Second, JsonNode? Stored) element) =>
         JsonNode.DeepEquals(element.First, element.Second)
         || element switch
         {

@@ -5,8 +5,8 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// One typed read-modify-write. It carries the change over to the stored JSON, reads the result back as the type, and
-/// writes out every value that would otherwise come back different.
+/// One typed read-modify-write. It carries the change over to the stored JSON, and <see cref="AbsentFields"/> decides
+/// which other fields the row needs.
 /// </summary>
 internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Func<T?, T?> change, bool mayDecline)
 {
@@ -47,62 +47,6 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         }
     }
 
-    /// <summary>Adds to a stored value what it needs to be read as the wanted one.</summary>
-    /// <param name="stored">The JSON to store.</param>
-    /// <param name="wanted">The caller's value, with its nulls and defaults.</param>
-    /// <param name="found">How the type reads the JSON so far; null if it can't.</param>
-    /// <param name="required">The fields to store in any case, so that filters see them.</param>
-    /// <param name="shape">The value's type.</param>
-    private static void Complete(
-        JsonNode? stored,
-        JsonNode? wanted,
-        JsonNode? found,
-        JsonNode? required,
-        JsonShape shape
-    )
-    {
-        if ((stored, wanted) is (JsonArray list, JsonArray elements) && list.Count == elements.Count)
-        {
-            foreach (var (at, element) in elements.Index())
-            {
-                Complete(
-                    list[at],
-                    element,
-                    (found as JsonArray)?.ElementAtOrDefault(at),
-                    required: null,
-                    shape.Element
-                );
-            }
-        }
-
-        if ((stored, wanted) is not (JsonObject target, JsonObject fields))
-        {
-            return;
-        }
-
-        foreach (var (name, value) in fields)
-        {
-            var (read, needed) = ((found as JsonObject)?[name], (required as JsonObject)?[name]);
-            var storedName = shape.NameIn(target, name);
-            var isMissing =
-                storedName is null && (needed is not null || shape.Property(fields, name) is { IsRequired: true });
-            if (
-                storedName is not null
-                && (target[storedName], value) is (JsonObject, JsonObject) or (JsonArray, JsonArray)
-            )
-            {
-                Complete(target[storedName], value, read, needed, shape.Field(fields, name));
-            }
-            else if (
-                (found is null || !JsonNode.DeepEquals(read, value) || isMissing)
-                && shape.Property(fields, name) is not null
-            )
-            {
-                target[storedName ?? name] = value?.DeepClone();
-            }
-        }
-    }
-
     private ReadOnlyMemory<byte>? Compute(Row? read, WriteOptions options)
     {
         // The change may modify the value in place, so serialize it first.
@@ -139,25 +83,27 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         var shape = new JsonShape(type);
         var stored = JsonNode.Parse(read.Value.Span)!.AsObject();
         var wanted = TypedJson.Columns(changed!, type, before);
-        _row = RowOverlay.Apply(stored, before, after, shape, path => ReportLoss(path, options));
-        var omitted = wanted
-            .Select(static column => column.Key)
-            .Where(name => shape.NameIn(_row, name) is null && shape.Property(wanted, name) is not null)
-            .ToList();
-        _optional = omitted.FindAll(name =>
+        var row = RowOverlay.Apply(stored, before, after, shape, path => ReportLoss(path, options));
+        var columns = wanted.Select(static one => one.Key).Where(name => shape.Property(wanted, name) is not null).ToList();
+        _optional = columns.FindAll(name =>
             shape.NameIn(stored, name) is null && JsonNode.DeepEquals(before[name], after[name])
         );
 
-        // The node fills an omitted column with its default. It has none for a field that an existing row lacks.
-        foreach (var name in omitted.Where(name => wanted[name] is not null || !_optional.Contains(name)))
+        // The node would fill a column with its default if the change has made the serializer omit it.
+        foreach (var name in columns.Except(_optional).Where(name => shape.NameIn(row, name) is null).ToList())
         {
-            _row[shape.NameIn(stored, name) ?? name] = wanted[name]?.DeepClone();
+            var storedName = shape.NameIn(stored, name);
+            row[storedName ?? name] = wanted[name]?.DeepClone();
+            if (storedName is not null && wanted[name] is null)
+            {
+                _optional.Add(storedName);
+            }
         }
 
-        _optional.AddRange(
-            omitted.Where(name => wanted[name] is null).Select(name => shape.NameIn(stored, name)).OfType<string>()
-        );
-        Complete(_row, wanted, TryReadAsType(before), after, shape);
+        var lenient = TypedJson.Lenient(type);
+        _row =
+            AbsentFields.Keep(row, new(stored, before, after), wanted, one => ReadAs(one, lenient, before), shape)
+            ?? Complete(row, wanted, TryReadAsType(row, before));
         _takesDefault = stored.Any(column => !_row.ContainsKey(column.Key));
         return MergePatch.Bytes(_row);
     }
@@ -182,25 +128,29 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
     /// <returns>Whether the row has more than the serializer wrote.</returns>
     private bool Create(T value, JsonObject serialized)
     {
-        _row = serialized.DeepClone().AsObject();
-
         // If the type can't read its own JSON, this throws before anything is written.
-        var found = TryReadAsType([]) ?? ReadAs(TypedJson.Lenient(type), []);
-        Complete(_row, TypedJson.Columns(value, type, []), found, required: null, new JsonShape(type));
+        var found = TryReadAsType(serialized, []) ?? ReadAs(serialized, TypedJson.Lenient(type), []);
+        _row = Complete(serialized.DeepClone().AsObject(), TypedJson.Columns(value, type, []), found);
         _optional = [.. _row.Select(static column => column.Key).Where(name => !serialized.ContainsKey(name))];
         _takesDefault =
             type.PolymorphismOptions is not null || type.Properties.Any(one => !serialized.ContainsKey(one.Name));
         return !JsonNode.DeepEquals(_row, serialized);
     }
 
-    private JsonObject ReadAs(JsonTypeInfo<T> reader, JsonObject before) =>
-        TypedJson.Columns(TypedJson.Read(MergePatch.Bytes(_row), reader)!, type, before);
+    private JsonObject Complete(JsonObject row, JsonObject wanted, JsonObject? found)
+    {
+        _ = AbsentFields.Complete(row, wanted, found, new(type), byLevel: false);
+        return row;
+    }
 
-    private JsonObject? TryReadAsType(JsonObject before)
+    private JsonObject ReadAs(JsonObject row, JsonTypeInfo<T> reader, JsonObject before) =>
+        TypedJson.Columns(TypedJson.Read(MergePatch.Bytes(row), reader)!, type, before);
+
+    private JsonObject? TryReadAsType(JsonObject row, JsonObject before)
     {
         try
         {
-            return ReadAs(type, before);
+            return ReadAs(row, type, before);
         }
         catch (JsonException)
         {

@@ -107,7 +107,7 @@ public sealed class TypedUpdateTests : AccountTests
 
                 Assert.Equal(meant, JsonSerializer.Serialize(returned.Value));
                 var row = JsonNode.Parse(stored)!;
-                Assert.Equal($"{returned.Value.Stage}", (string?)row["state"]);
+                Assert.Equal($"{returned.Value.Stage}", (string?)row["state"] ?? (hasColumns ? null : "Open"));
                 Assert.Equal(2, (int?)row["new"]);
                 Assert.Null(row["secret"]);
                 Assert.All(

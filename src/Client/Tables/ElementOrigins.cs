@@ -1,0 +1,77 @@
+using System.Text.Json.Nodes;
+
+namespace RaftCluster.Client;
+
+/// <summary>Finds the stored element that each element of a changed list has come from.</summary>
+/// <remarks>
+/// For a changed element this is a guess, so it decides only which fields stay absent, and never carries a value over.
+/// </remarks>
+internal static class ElementOrigins
+{
+    /// <summary>Returns pairs of an old and a new position. An element that the caller has added is in none.</summary>
+    /// <param name="stored">The stored list.</param>
+    /// <param name="before">The list as the type writes it before the change.</param>
+    /// <param name="after">The same after the change.</param>
+    /// <param name="shape">The type of the elements.</param>
+    internal static List<(int From, int To)> Find(JsonArray stored, JsonArray before, JsonArray after, JsonShape shape)
+    {
+        // A set may have reordered the elements, and then a position says nothing about the stored element.
+        var unused = Enumerable
+            .Range(0, before.Count == stored.Count ? stored.Count : 0)
+            .Where(at => stored[at] is JsonObject or JsonArray)
+            .Where(at => RowOverlay.Agree((before[at], shape.Normalize(stored[at]), stored[at])))
+            .GroupBy(at => Text(before[at]))
+            .ToDictionary(static equal => equal.Key, static equal => new Queue<int>(equal));
+        List<(int From, int To)> pairs = [];
+        HashSet<int> added = [];
+        foreach (var (to, element) in after.Index())
+        {
+            if (unused.TryGetValue(Text(element), out var equal) && equal.TryDequeue(out var from))
+            {
+                pairs.Add((from, to));
+            }
+            else
+            {
+                _ = added.Add(to);
+            }
+        }
+
+        // A value that only one removed element has, such as an id, is a vote for it. So is the position, but it loses
+        // a tie.
+        var removed = unused.Values.SelectMany(static equal => equal).ToHashSet();
+        var owners = removed
+            .SelectMany(from =>
+                Fields(before[from])
+                    .Where(field => stored[from] is JsonObject fields && shape.NameIn(fields, field.Name) is not null)
+                    .Select(field => (field, from))
+            )
+            .ToLookup(static one => one.field, static one => one.from);
+        var candidates = added
+            .SelectMany(to =>
+                Fields(after[to])
+                    .Select(field => owners[field])
+                    .Where(static all => all.Count() == 1)
+                    .Select(static all => all.First())
+                    .Append(to)
+                    .Select(from => (From: from, To: to))
+            )
+            .CountBy(static pair => pair)
+            .OrderByDescending(static votes => (votes.Value, votes.Key.From != votes.Key.To))
+            .ToList();
+        foreach (var ((from, to), _) in candidates)
+        {
+            if (removed.Contains(from) && added.Remove(to))
+            {
+                _ = removed.Remove(from);
+                pairs.Add((from, to));
+            }
+        }
+
+        return pairs;
+    }
+
+    private static string Text(JsonNode? node) => node?.ToJsonString() ?? "null";
+
+    private static IEnumerable<(string Name, string Value)> Fields(JsonNode? element) =>
+        (element as JsonObject)?.Select(static field => (field.Key, Text(field.Value))) ?? [];
+}
