@@ -24,7 +24,7 @@ internal static class AbsentFields
     )
     {
         var result = row.DeepClone().AsObject();
-        RemoveUnchanged(result, change, shape);
+        Restore(result, change, shape);
         try
         {
             while (Complete(result, wanted, read(result), shape, byLevel: true))
@@ -83,7 +83,7 @@ internal static class AbsentFields
                 var added = target[storedName ?? name] = value?.DeepClone();
                 if (byLevel && storedName is null && (read, added) is (JsonObject, JsonObject))
                 {
-                    RemoveUnchanged(added, new(Stored: null, value, value), shape.Field(fields, name));
+                    Restore(added, new(Stored: null, value, value), shape.Field(fields, name));
                     isPartial = true;
                 }
             }
@@ -92,8 +92,11 @@ internal static class AbsentFields
         return isPartial;
     }
 
-    /// <summary>Removes the absent fields that came with a new parent object, or with a replaced element.</summary>
-    private static void RemoveUnchanged(JsonNode? row, Change change, JsonShape shape)
+    /// <summary>
+    /// A new parent object and a changed list element come whole from the serializer. This makes their unchanged fields
+    /// absent or present, as they were.
+    /// </summary>
+    private static void Restore(JsonNode? row, Change change, JsonShape shape)
     {
         if (shape.Type is null || JsonNode.DeepEquals(row, change.Stored))
         {
@@ -104,7 +107,7 @@ internal static class AbsentFields
         {
             foreach (var (from, to) in ElementOrigins.Find(storedList, oldList, newList, shape.Element))
             {
-                RemoveUnchanged(list[to], new(storedList[from], oldList[from], newList[to]), shape.Element);
+                Restore(list[to], new(storedList[from], oldList[from], newList[to]), shape.Element);
             }
         }
 
@@ -113,13 +116,26 @@ internal static class AbsentFields
             return;
         }
 
+        foreach (var (name, value) in change.Stored as JsonObject ?? [])
+        {
+            if (
+                shape.Property(after, name) is { } property
+                && TypedJson.IsOmittedOnlyIfDefault(property)
+                && !before.ContainsKey(property.Name)
+                && shape.NameIn(target, name) is null
+            )
+            {
+                target[name] = value?.DeepClone();
+            }
+        }
+
         foreach (var (name, value) in after.Where(field => before.ContainsKey(field.Key)))
         {
             var field = shape.Field(after, name);
             if (change.Stored is JsonObject stored && shape.NameIn(stored, name) is { } storedName)
             {
                 var written = target[shape.NameIn(target, name) ?? name];
-                RemoveUnchanged(written, new(stored[storedName], before[name], value), field);
+                Restore(written, new(stored[storedName], before[name], value), field);
             }
             else if (shape.Property(after, name) is not null)
             {
@@ -129,7 +145,7 @@ internal static class AbsentFields
                 }
                 else
                 {
-                    RemoveUnchanged(target[name], new(Stored: null, before[name], value), field);
+                    Restore(target[name], new(Stored: null, before[name], value), field);
                 }
             }
         }

@@ -4,7 +4,7 @@ namespace RaftCluster.Client;
 
 /// <summary>Finds the stored element that each element of a changed list has come from.</summary>
 /// <remarks>
-/// For a changed element this is a guess, so it decides only which fields stay absent, and never carries a value over.
+/// For a changed element this is a guess, so it decides only whether a field is written, and never its value.
 /// </remarks>
 internal static class ElementOrigins
 {

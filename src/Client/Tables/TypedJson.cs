@@ -87,6 +87,10 @@ internal static class TypedJson
         return after;
     }
 
+    /// <summary>False if the serializer may omit the property with another value than null or the default.</summary>
+    internal static bool IsOmittedOnlyIfDefault(JsonPropertyInfo property) =>
+        IsStorable(property) && !HasCustomRule(property);
+
     private static void Restore(JsonObject before, JsonObject after, JsonObject full)
     {
         foreach (var (name, value) in full.Where(one => before.ContainsKey(one.Key)))
@@ -132,7 +136,7 @@ internal static class TypedJson
                 // Otherwise a recursive type may still be written by generated code, which ignores these rules.
                 type.OriginatingResolver = null;
                 foreach (
-                    var property in type.Properties.Where(one => writes(one) && IsStorable(one) && !HasCustomRule(one))
+                    var property in type.Properties.Where(one => writes(one) && IsOmittedOnlyIfDefault(one))
                 )
                 {
                     var allowsNull = property.IsGetNullable || !type.Options.RespectNullableAnnotations;

@@ -135,7 +135,7 @@ public sealed partial class AbsentFieldTests : AccountTests
         }
     }
 
-    /// <summary>Changes random fields and reorders lists. Returns the fields as <see cref="Fields"/> names them.</summary>
+    /// <summary>Changes random fields, which it returns, and reorders lists.</summary>
     private static List<string> Mutate(Random random, Tree tree)
     {
         (string Field, Action Change)[] changes =
