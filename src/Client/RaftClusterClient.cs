@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Text.Json.Serialization.Metadata;
 
@@ -113,6 +114,18 @@ public partial class RaftClusterClient : IDisposable
     /// <summary>Returns a client for the rows of a table, as raw JSON.</summary>
     /// <param name="name">The table's name.</param>
     public virtual TableClient Table(string name) => new(name, _dispatcher, _requests);
+
+    /// <summary>
+    /// Returns a client for the rows of a table, read and written as a plain class or record. It uses .NET's web
+    /// defaults for JSON, so a property <c>UnitPrice</c> is the column <c>unitPrice</c>.
+    /// </summary>
+    /// <param name="name">The table's name.</param>
+    /// <exception cref="NotSupportedException">
+    /// Reflection is turned off for JSON, as with Native AOT. Use the overload that takes the type's metadata.
+    /// </exception>
+    [RequiresUnreferencedCode(WebJson.UsesReflection)]
+    [RequiresDynamicCode(WebJson.UsesReflection)]
+    public virtual TableClient<T> Table<T>(string name) => Table(name, WebJson.TypeOf<T>());
 
     /// <summary>
     /// Returns a client for the rows of a table, read and written as <typeparamref name="T"/>, without reflection.

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
@@ -46,6 +47,12 @@ public sealed record Row(
 
     /// <summary>The value as text.</summary>
     public string Text => System.Text.Encoding.UTF8.GetString(Value.Span);
+
+    /// <summary>The value, read as JSON by reflection, with .NET's web defaults.</summary>
+    /// <exception cref="JsonException">The value is not valid JSON for the type.</exception>
+    [RequiresUnreferencedCode(WebJson.UsesReflection)]
+    [RequiresDynamicCode(WebJson.UsesReflection)]
+    public T As<T>() => As(WebJson.TypeOf<T>());
 
     /// <summary>The value, read as JSON without reflection.</summary>
     /// <param name="type">

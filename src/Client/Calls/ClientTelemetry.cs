@@ -25,6 +25,7 @@ internal sealed partial class ClientTelemetry
     private readonly Counter<long> _leaderChanges;
     private readonly Counter<long> _lossyWrites;
     private readonly ConcurrentDictionary<(string Table, Type Type), bool> _patchedInPlace = new();
+    private readonly ConcurrentDictionary<(string Table, Type Type, string Column), bool> _replaced = new();
     private KnownLeader? _knownLeader;
 
     internal ClientTelemetry(RaftClusterOptions options)
@@ -48,9 +49,12 @@ internal sealed partial class ClientTelemetry
         _lossyWrites = meter.CreateCounter<long>(
             "raftcluster.client.lossy_writes",
             "{write}",
-            "Attempts of typed writes that erase unknown fields, or may overwrite other clients' changes."
+            "Attempts of typed writes that erase unknown fields, lose an omitted value, or may overwrite other changes."
         );
     }
+
+    /// <summary>Whether a logger or a metric's listener would learn of a lossy write.</summary>
+    internal bool ReportsLossyWrites => _lossyWrites.Enabled || _log.IsEnabled(LogLevel.Warning);
 
     /// <summary>OpenTelemetry's database attributes of a call.</summary>
     internal static TagList Tags(Call call)
@@ -167,6 +171,16 @@ internal sealed partial class ClientTelemetry
         }
     }
 
+    /// <summary>Warns only once for each column, because the program may want its default.</summary>
+    internal void WarnOfReplacedValues(string table, Type type, List<string> columns)
+    {
+        CountLossyWrite(table);
+        foreach (var column in columns.Where(column => _replaced.TryAdd((table, type, column), true)))
+        {
+            LogReplacedByDefault(_log, type.Name, column, table);
+        }
+    }
+
     private void CountLossyWrite(string table) => _lossyWrites.Add(1, new TagList { { "db.collection.name", table } });
 
     private static string NameOf(Call call) => call.Name.Length > 0 ? call.Name : "cluster";
@@ -212,6 +226,16 @@ internal sealed partial class ClientTelemetry
         EventName = "PatchInPlace"
     )]
     private static partial void LogPatchInPlace(ILogger log, string table, string type);
+
+    [LoggerMessage(
+        23,
+        LogLevel.Warning,
+        "A write of the type {Type} omitted its null, false or 0 for the column {Column} of the table {Table}, so the "
+            + "column's default was stored instead. To store the value, mark the property "
+            + "[JsonIgnore(Condition = JsonIgnoreCondition.Never)]. A null also needs a nullable column",
+        EventName = "ReplacedByDefault"
+    )]
+    private static partial void LogReplacedByDefault(ILogger log, string type, string column, string table);
 
     private sealed record KnownLeader(string Leader, long Term);
 }

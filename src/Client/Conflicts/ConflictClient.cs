@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Net;
 using System.Runtime.CompilerServices;
@@ -161,6 +162,33 @@ public sealed class ConflictClient
         }
     }
 
+    /// <summary>Merges all concurrent versions of a row into one, with .NET's web defaults for JSON.</summary>
+    /// <typeparam name="T">The row type.</typeparam>
+    /// <param name="table">The table's name.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="merge">Merges the versions, given newest first, into one value. Deletions are not included.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>Whether there was anything to resolve.</returns>
+    /// <remarks>Columns that the type lacks come from the version that was taken, or else from the newest.</remarks>
+    /// <example>
+    /// <code>
+    /// await foreach (var conflict in client.Conflicts.ListAsync("carts"))
+    /// {
+    ///     await client.Conflicts.ResolveAsync&lt;Cart&gt;(
+    ///         "carts", conflict.Key,
+    ///         carts => new Cart([.. carts.SelectMany(cart => cart.Items).Distinct()]));
+    /// }
+    /// </code>
+    /// </example>
+    [RequiresUnreferencedCode(WebJson.UsesReflection)]
+    [RequiresDynamicCode(WebJson.UsesReflection)]
+    public Task<bool> ResolveAsync<T>(
+        string table,
+        string key,
+        Func<IReadOnlyList<T>, T> merge,
+        CancellationToken cancellation = default
+    ) => ResolveAsync(table, key, WebJson.TypeOf<T>(), merge, cancellation);
+
     /// <summary>Merges all concurrent versions of a row into one.</summary>
     /// <typeparam name="T">The row type.</typeparam>
     /// <param name="table">The table's name.</param>
@@ -172,16 +200,6 @@ public sealed class ConflictClient
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>Whether there was anything to resolve.</returns>
     /// <remarks>Columns that the type lacks come from the version that was taken, or else from the newest.</remarks>
-    /// <example>
-    /// <code>
-    /// await foreach (var conflict in client.Conflicts.ListAsync("carts"))
-    /// {
-    ///     await client.Conflicts.ResolveAsync(
-    ///         "carts", conflict.Key, ExampleJson.Default.Cart,
-    ///         carts => new Cart([.. carts.SelectMany(cart => cart.Items).Distinct()]));
-    /// }
-    /// </code>
-    /// </example>
     public async Task<bool> ResolveAsync<T>(
         string table,
         string key,

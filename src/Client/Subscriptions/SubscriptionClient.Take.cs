@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
-using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
@@ -13,8 +12,6 @@ namespace RaftCluster.Client;
 /// </content>
 public sealed partial class SubscriptionClient
 {
-    internal const string UsesReflection = "It reads rows by reflection. Use the overload that takes a JsonTypeInfo.";
-
     /// <summary>
     /// Receives events indefinitely. An event is acknowledged when the loop requests the next one, unless the loop body
     /// called <see cref="TakenEvent.Again"/>. If the body exits the loop with an exception or <c>break</c>, the event
@@ -47,12 +44,12 @@ public sealed partial class SubscriptionClient
     /// <summary>Takes events, and reads their rows by reflection with the web's defaults for JSON.</summary>
     /// <param name="options">The worker's name, and the size of its batches.</param>
     /// <param name="cancellationToken">Ends the loop with an <see cref="OperationCanceledException"/>.</param>
-    [RequiresUnreferencedCode(UsesReflection)]
-    [RequiresDynamicCode(UsesReflection)]
+    [RequiresUnreferencedCode(WebJson.UsesReflection)]
+    [RequiresDynamicCode(WebJson.UsesReflection)]
     public IAsyncEnumerable<TakenEvent<T>> Take<T>(
         TakeOptions? options = null,
         CancellationToken cancellationToken = default
-    ) => Take(Reflected<T>(), options, cancellationToken);
+    ) => Take(WebJson.TypeOf<T>(), options, cancellationToken);
 
     /// <summary>
     /// Receives events in batches of up to <see cref="TakeOptions.Most"/>. A batch is acknowledged when the loop
@@ -87,16 +84,12 @@ public sealed partial class SubscriptionClient
     /// <summary>Takes events in batches, and reads their rows by reflection with the web's defaults for JSON.</summary>
     /// <param name="options">The worker's name, and the size of its batches.</param>
     /// <param name="cancellationToken">Ends the loop with an <see cref="OperationCanceledException"/>.</param>
-    [RequiresUnreferencedCode(UsesReflection)]
-    [RequiresDynamicCode(UsesReflection)]
+    [RequiresUnreferencedCode(WebJson.UsesReflection)]
+    [RequiresDynamicCode(WebJson.UsesReflection)]
     public IAsyncEnumerable<IReadOnlyList<TakenEvent<T>>> TakeBatches<T>(
         TakeOptions? options = null,
         CancellationToken cancellationToken = default
-    ) => TakeBatches(Reflected<T>(), options, cancellationToken);
-
-    [RequiresUnreferencedCode(UsesReflection)]
-    [RequiresDynamicCode(UsesReflection)]
-    internal static JsonTypeInfo<T> Reflected<T>() => (JsonTypeInfo<T>)JsonSerializerOptions.Web.GetTypeInfo(typeof(T));
+    ) => TakeBatches(WebJson.TypeOf<T>(), options, cancellationToken);
 
     /// <summary>
     /// Returns a reader that fails only the event whose row can't be deserialized, so that one bad row does not stop

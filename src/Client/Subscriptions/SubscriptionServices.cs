@@ -56,12 +56,12 @@ public static class SubscriptionServices
     /// <param name="services">The services, with the client that <c>AddRaftCluster</c> adds.</param>
     /// <param name="subscription">The subscription's name.</param>
     /// <param name="options">The concurrency, and the subscription's definition.</param>
-    [RequiresUnreferencedCode(SubscriptionClient.UsesReflection)]
-    [RequiresDynamicCode(SubscriptionClient.UsesReflection)]
+    [RequiresUnreferencedCode(WebJson.UsesReflection)]
+    [RequiresDynamicCode(WebJson.UsesReflection)]
     public static IServiceCollection AddSubscriptionWorker<
         T,
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler
     >(this IServiceCollection services, string subscription, SubscriptionWorkerOptions? options = null)
         where THandler : class, ISubscriptionHandler<T> =>
-        services.AddSubscriptionWorker<T, THandler>(subscription, SubscriptionClient.Reflected<T>(), options);
+        services.AddSubscriptionWorker<T, THandler>(subscription, WebJson.TypeOf<T>(), options);
 }

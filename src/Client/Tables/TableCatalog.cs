@@ -58,7 +58,7 @@ public partial class TableCatalog
     ///     [
     ///         new Column("name", ColumnType.Text),
     ///         new Column("email", ColumnType.Text).OrNull(),
-    ///         new Column("logins", ColumnType.Number).WithDefault("0"),
+    ///         new Column("logins", ColumnType.Number).WithDefault(0),
     ///         Column.Time("since").WithDefault("\"now\""),
     ///     ],
     /// });

@@ -1,4 +1,6 @@
 using System.Collections.Immutable;
+using System.Globalization;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 
@@ -178,14 +180,43 @@ public sealed record Column(string Name, ColumnType Type)
     /// <param name="name">The column's name.</param>
     public static Column Time(string name) => new(name, ColumnType.Text) { Format = TimeFormat };
 
-    /// <summary>Returns a copy of the column with a default value.</summary>
-    /// <param name="json">The default as JSON, such as <c>0</c> or <c>"now"</c>.</param>
+    /// <summary>Returns a copy of the column with a default value that is written as JSON.</summary>
+    /// <param name="json">The default as JSON. Text needs its quotes, as in <c>"\"trial\""</c>.</param>
     /// <exception cref="JsonException">The text is not valid JSON.</exception>
+    [OverloadResolutionPriority(1)] // Otherwise WithDefault(new(…)) would be ambiguous.
     public Column WithDefault(string json)
     {
-        using var parsed = JsonDocument.Parse(json);
-        return this with { Default = parsed.RootElement.Clone() };
+        try
+        {
+            using var parsed = JsonDocument.Parse(json);
+            return this with { Default = parsed.RootElement.Clone() };
+        }
+        catch (JsonException invalid)
+        {
+            throw new JsonException(
+                $"The default of the column '{Name}' must be JSON, but is: {json}. Text needs its own quotes, as in "
+                    + """WithDefault("\"trial\"").""",
+                invalid
+            );
+        }
     }
+
+    /// <summary>Returns a copy of the column with a default value.</summary>
+    /// <param name="value">The default.</param>
+    public Column WithDefault(bool value) => WithDefault(value ? "true" : "false");
+
+    /// <inheritdoc cref="WithDefault(bool)"/>
+    public Column WithDefault(long value) => WithDefault(value.ToString(CultureInfo.InvariantCulture));
+
+    /// <inheritdoc cref="WithDefault(bool)"/>
+    public Column WithDefault(decimal value) => WithDefault(value.ToString(CultureInfo.InvariantCulture));
+
+    /// <inheritdoc cref="WithDefault(bool)"/>
+    /// <exception cref="ArgumentOutOfRangeException">The value is NaN or infinite.</exception>
+    public Column WithDefault(double value) =>
+        double.IsFinite(value)
+            ? WithDefault(value.ToString(CultureInfo.InvariantCulture))
+            : throw new ArgumentOutOfRangeException(nameof(value), value, "A default must be a finite number.");
 
     /// <summary>Returns a copy of the column that may be null or omitted.</summary>
     public Column OrNull() => this with { Nullable = true };

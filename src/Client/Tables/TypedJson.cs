@@ -135,9 +135,7 @@ internal static class TypedJson
             {
                 // Otherwise a recursive type may still be written by generated code, which ignores these rules.
                 type.OriginatingResolver = null;
-                foreach (
-                    var property in type.Properties.Where(one => writes(one) && IsOmittedOnlyIfDefault(one))
-                )
+                foreach (var property in type.Properties.Where(one => writes(one) && IsOmittedOnlyIfDefault(one)))
                 {
                     var allowsNull = property.IsGetNullable || !type.Options.RespectNullableAnnotations;
                     property.ShouldSerialize = (_, value) => allowsNull || value is not null;

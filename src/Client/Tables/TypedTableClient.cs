@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
@@ -7,7 +8,7 @@ namespace RaftCluster.Client;
 /// <summary>The rows of one table, read and written as <typeparamref name="T"/>.</summary>
 /// <example>
 /// <code>
-/// var users = client.Table("users", ExampleJson.Default.User);
+/// var users = client.Table&lt;User&gt;("users");
 /// var made = await users.InsertAsync(new User("Ada", Logins: 0));
 /// var query = new RangeQuery { Where = [Filter.Number("logins", Comparison.Less, 10)] };
 /// await foreach (var row in users.ListAsync(query))
@@ -63,6 +64,10 @@ public class TableClient<T>
     /// service, lose their values. To preserve them in an existing row, use
     /// <see cref="PatchAsync(string, Action{PatchBuilder{T}}, WriteOptions?, CancellationToken)"/>.
     /// </summary>
+    /// <remarks>
+    /// If your serializer omits a null, <c>false</c> or 0, the column gets its default. The client logs a warning if
+    /// that is a different constant.
+    /// </remarks>
     /// <param name="key">The row's key.</param>
     /// <param name="value">The row's value.</param>
     /// <param name="options">The precondition, durability and expiry.</param>
@@ -72,16 +77,21 @@ public class TableClient<T>
         T value,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => Rows.PutAsync(key, Json(value), options, cancellation);
+    )
+    {
+        var json = Json(value);
+        return WarnAfter(Rows.PutAsync(key, json, options, cancellation), value, json, options, cancellation);
+    }
 
     /// <summary>
     /// Reads a row, changes it, and writes it back, retrying if another client changed it in the meantime. The row
     /// keeps its lease, and the columns that <typeparamref name="T"/> lacks. A table without a leader rejects this.
     /// </summary>
     /// <remarks>
-    /// Nulls and defaults are stored even if the serializer omits them. But the column's default applies in a new row,
-    /// unless the property is required or overrides an initializer, and for a null that the column forbids. A changed
-    /// list element is replaced as a whole: see <see cref="WriteOptions.ProtectUnknownFields"/>.
+    /// A field that the row lacks stays absent, unless the function changes it, or the row would be read back with
+    /// another value. A change to null or a default is stored even if the serializer omits it. But the column's default
+    /// applies in a new row, unless the property is required or overrides an initializer, and for a null that the
+    /// column forbids. A changed list element is replaced: see <see cref="WriteOptions.ProtectUnknownFields"/>.
     /// </remarks>
     /// <param name="key">The row's key.</param>
     /// <param name="change">
@@ -139,10 +149,11 @@ public class TableClient<T>
     ) => Rows.PatchAsync(key, new PatchBuilder<T>(_type).Build(changes), options, cancellation);
 
     /// <summary>
-    /// Updates a row that was read earlier. Only the changed columns are sent, so the others keep their current values.
+    /// Use <see cref="UpdateAsync"/> instead, or the patch that names its changes:
+    /// <c>PatchAsync(key, p => p.Set(x => x.Name, name))</c>. This overload infers the changes to a row that was read
+    /// earlier by comparing values, so it can miss a change, or overwrite that of another client.
     /// </summary>
     /// <remarks>
-    /// It finds the changes by comparing values, so prefer the overload that names them.
     /// A changed column with the merge rule <c>sum</c> or <c>set</c> is overwritten. Use <see cref="ChangeAsync"/> to
     /// keep what others have added to it since the read. A null in a dictionary is stored by compare-and-swap, which a
     /// leaderless table rejects. So is the null of a required property that is not a declared column: in such a
@@ -156,15 +167,7 @@ public class TableClient<T>
     /// </param>
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row any more.</returns>
-    /// <example>
-    /// <code>
-    /// if ((await users.GetAsync(made.Key)).Row is { } ada)
-    /// {
-    ///     var changed = ada.Value with { Logins = ada.Value.Logins + 1 };
-    ///     await users.PatchAsync(ada, changed, new() { When = Precondition.AtRevision(ada.Revision) });
-    /// }
-    /// </code>
-    /// </example>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public virtual Task<PutResult> PatchAsync(
         Row<T> read,
         T changed,
@@ -192,14 +195,17 @@ public class TableClient<T>
     }
 
     /// <summary>
-    /// Writes every property of <typeparamref name="T"/> to an existing row. Other columns keep their values, and so do
-    /// the properties of an object column that the new value lacks (RFC 7396).
+    /// Use <c>PatchAsync(key, p => p.Set(x => x.Name, name))</c> instead, or <see cref="PutAsync"/> for a whole row.
+    /// This overload writes every property of <typeparamref name="T"/> to an existing row, including those that you did
+    /// not set. Other columns keep their values, and so do the properties of an object column that the new value lacks
+    /// (RFC 7396).
     /// </summary>
     /// <param name="key">The row's key.</param>
     /// <param name="value">The row's value.</param>
     /// <param name="options">The precondition and the durability.</param>
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row.</returns>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public virtual Task<PutResult> PatchAsync(
         string key,
         T value,
@@ -220,7 +226,7 @@ public class TableClient<T>
         CancellationToken cancellation = default
     ) => Rows.ChangeAsync(key, changes, options, cancellation);
 
-    /// <summary>Changes the expiry of a row in a table without a leader, and writes no value.</summary>
+    /// <summary>Changes the expiry of a row in an unshared table, and writes no value.</summary>
     /// <inheritdoc cref="TableClient.TouchAsync"/>
     public virtual Task<PutResult> TouchAsync(
         string key,
@@ -230,6 +236,7 @@ public class TableClient<T>
     ) => Rows.TouchAsync(key, timeToLive, options, cancellation);
 
     /// <summary>Inserts a row under a key that the cluster generates.</summary>
+    /// <remarks>As in <see cref="PutAsync"/>, a column that your serializer omits gets its default.</remarks>
     /// <param name="value">The row's value.</param>
     /// <param name="options">The durability and the fences.</param>
     /// <param name="cancellation">Cancels the call.</param>
@@ -237,7 +244,11 @@ public class TableClient<T>
         T value,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => Rows.InsertAsync(Json(value), options, cancellation);
+    )
+    {
+        var json = Json(value);
+        return WarnAfter(Rows.InsertAsync(json, options, cancellation), value, json, options, cancellation);
+    }
 
     /// <summary>Removes one row.</summary>
     /// <param name="key">The row's key.</param>
@@ -317,6 +328,28 @@ public class TableClient<T>
                 nameof(query)
             )
             : query;
+    }
+
+    private Task<TResult> WarnAfter<TResult>(
+        Task<TResult> write,
+        T value,
+        byte[] json,
+        WriteOptions? options,
+        CancellationToken cancellation
+    )
+    {
+        return OmittedValues.Of(Rows.Name, value, _type, json) is { } omitted ? WarnAsync() : write;
+
+        async Task<TResult> WarnAsync()
+        {
+            var result = await write;
+            if (result is InsertResult or PutResult.Written or PutResult.Accepted)
+            {
+                await Rows.WarnOfDefaultsAsync(omitted, options, cancellation);
+            }
+
+            return result;
+        }
     }
 
     private byte[] Json(T value) => JsonSerializer.SerializeToUtf8Bytes(value, _type);

@@ -16,6 +16,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
 
     // Whether the node may fill in a column, so that only a read tells what was stored.
     private bool _takesDefault;
+    private T? _changed;
 
     internal async Task<Row<T>?> RunAsync(string key, WriteOptions? options, CancellationToken cancellation)
     {
@@ -32,6 +33,12 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         if (written is null)
         {
             return null;
+        }
+
+        if (_takesDefault)
+        {
+            var omitted = OmittedValues.In(rows.Name, _changed!, type, MergePatch.Bytes(_row));
+            await rows.WarnOfDefaultsAsync(omitted, options, cancellation);
         }
 
         var stored = _takesDefault ? await ReadBackAsync(written, options, cancellation) : null;
@@ -52,7 +59,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         // The change may modify the value in place, so serialize it first.
         var value = read is null ? default : read.As(type);
         var before = read is null ? [] : RowUpdate.Columns(value!, type);
-        var changed = change(value);
+        var changed = _changed = change(value);
         if (changed is null && mayDecline)
         {
             return null;
@@ -84,7 +91,10 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         var stored = JsonNode.Parse(read.Value.Span)!.AsObject();
         var wanted = TypedJson.Columns(changed!, type, before);
         var row = RowOverlay.Apply(stored, before, after, shape, path => ReportLoss(path, options));
-        var columns = wanted.Select(static one => one.Key).Where(name => shape.Property(wanted, name) is not null).ToList();
+        var columns = wanted
+            .Select(static one => one.Key)
+            .Where(name => shape.Property(wanted, name) is not null)
+            .ToList();
         _optional = columns.FindAll(name =>
             shape.NameIn(stored, name) is null && JsonNode.DeepEquals(before[name], after[name])
         );

@@ -110,8 +110,13 @@ public readonly record struct RowAddress
     /// <param name="value">The row's value.</param>
     /// <param name="type">The JSON metadata for the type.</param>
     /// <param name="options">Only the time to live and the lease are used.</param>
-    public Operation<WrittenRow> PutJson<T>(T value, JsonTypeInfo<T> type, WriteOptions? options = null) =>
-        Put(JsonSerializer.SerializeToUtf8Bytes(value, type), options);
+    public Operation<WrittenRow> PutJson<T>(T value, JsonTypeInfo<T> type, WriteOptions? options = null)
+    {
+        var json = JsonSerializer.SerializeToUtf8Bytes(value, type);
+        var put = Put(json, options);
+        put.Omitted = OmittedValues.Of(Table, value, type, json);
+        return put;
+    }
 
     /// <summary>Reads the row, including the effects of earlier operations in the transaction.</summary>
     public Operation<Row?> Get() =>

@@ -138,6 +138,11 @@ public class Transaction
         }
 
         var done = body.Succeeded ? then : otherwise;
+        foreach (var omitted in done.Select(static one => one.Omitted).OfType<OmittedValues>().ToList())
+        {
+            await dispatcher.Connection.Defaults.WarnAsync(omitted, new(dispatcher, requests), options, cancellation);
+        }
+
         return new TransactionResult(response.Body, body, done)
         {
             Replayed = response.Headers.Replayed,

@@ -37,9 +37,10 @@ public sealed partial class AbsentFieldTests : AccountTests
                 return tree;
             }
 
-            _ = round % 3 == 0
-                ? await trees.TryUpdateAsync("1", Change, null, Cancellation)
-                : await trees.UpdateAsync("1", Change, null, Cancellation);
+            _ =
+                round % 3 == 0
+                    ? await trees.TryUpdateAsync("1", Change, null, Cancellation)
+                    : await trees.UpdateAsync("1", Change, null, Cancellation);
 
             var stored = Fields(JsonNode.Parse((await StoredAsync()).Replace('\'', '"'))).ToDictionary();
             Assert.Equal(meant, JsonSerializer.Serialize((await trees.GetAsync("1", null, Cancellation)).Row!.Value));

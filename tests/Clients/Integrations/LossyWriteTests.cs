@@ -1,6 +1,9 @@
 using System.Diagnostics.Metrics;
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using RaftCluster.Client;
+using RaftCluster.Tests.Client;
 
 namespace RaftCluster.Tests.Integrations;
 
@@ -50,4 +53,66 @@ public sealed class LossyWriteTests : AccountTests
                 Cancellation
             );
     }
+
+    [Theory]
+    [InlineData("put")]
+    [InlineData("insert")]
+    [InlineData("update")]
+    [InlineData("transaction")]
+    public async Task Write_warns_once_if_a_constant_replaces_an_omitted_value(string call)
+    {
+        await StoreAsync(
+            "{}",
+            new()
+            {
+                Columns =
+                [
+                    new Column("id", ColumnType.Text).WithDefault("\"uuid\""),
+                    new Column("seats", ColumnType.Number).WithDefault(100),
+                    new Column("sold", ColumnType.Number).WithDefault(0),
+                ],
+            }
+        );
+        using var log = new TelemetryTests.Log();
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [Url],
+                Patience = ClientOptions.Patience,
+                LoggerFactory = log,
+            }
+        );
+        var shows = client.Table(
+            "t",
+            TypeOf<Show>(
+                new(JsonSerializerOptions.Web) { DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault }
+            )
+        );
+
+        await WriteAsync("a", seats: 5);
+        await shows.PutAsync("1", new(null, 0, 0), new() { When = Precondition.Absent }, Cancellation);
+        Assert.Empty(Warnings());
+
+        await WriteAsync("b", seats: 0);
+        await WriteAsync("c", seats: 0);
+        Assert.Contains("column seats", Assert.Single(Warnings()), StringComparison.Ordinal);
+        var filled = new RangeQuery { Where = [Filter.Number("seats", Comparison.Equal, 100)] };
+        Assert.Equal(3, await shows.CountAsync(filled, cancellation: Cancellation));
+
+        List<string> Warnings() => log.Lines.FindAll(line => line.Contains("omitted", StringComparison.Ordinal));
+
+        Task WriteAsync(string key, int seats)
+        {
+            var show = new Show(Id: null, seats, Sold: 0);
+            return call switch
+            {
+                "put" => shows.PutAsync(key, show, null, Cancellation),
+                "insert" => shows.InsertAsync(show, null, Cancellation),
+                "update" => shows.UpdateAsync(key, _ => show, null, Cancellation),
+                _ => client.Transaction().Then(shows.PutOperation(key, show)).CommitAsync(null, Cancellation),
+            };
+        }
+    }
+
+    private sealed record Show(string? Id, int Seats, int Sold);
 }

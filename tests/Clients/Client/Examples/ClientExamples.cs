@@ -18,7 +18,7 @@ internal static class ClientExamples
             [
                 new Column("name", ColumnType.Text),
                 new Column("email", ColumnType.Text).OrNull(),
-                new Column("logins", ColumnType.Number).WithDefault("0"),
+                new Column("logins", ColumnType.Number).WithDefault(0),
                 Column.Time("since").WithDefault("\"now\""),
             ],
         });
@@ -34,27 +34,16 @@ internal static class ClientExamples
         {
             Columns = [new Column("name", ColumnType.Text), new Column("logins", ColumnType.Number)],
         });
-        var users = client.Table("users", ExampleJson.Default.User);
+        var users = client.Table<User>("users");
         var made = await users.InsertAsync(new User("Ada", Logins: 0));
         await client.Transaction().If(users.Rows[made.Key].Exists()).Then(RowAddress.Kv("users/count").Add(1)).CommitAsync();
-        #endregion
-    }
-
-    internal static async Task ChangeAsync(TableClient<User> users, InsertResult made)
-    {
-        #region change
-        if ((await users.GetAsync(made.Key)).Row is { } ada)
-        {
-            var changed = ada.Value with { Logins = ada.Value.Logins + 1 };
-            await users.PatchAsync(ada, changed, new() { When = Precondition.AtRevision(ada.Revision) });
-        }
         #endregion
     }
 
     internal static async Task RowsAsync(RaftClusterClient client)
     {
         #region rows
-        var users = client.Table("users", ExampleJson.Default.User);
+        var users = client.Table<User>("users");
         var made = await users.InsertAsync(new User("Ada", Logins: 0));
         var query = new RangeQuery { Where = [Filter.Number("logins", Comparison.Less, 10)] };
         await foreach (var row in users.ListAsync(query))
@@ -117,8 +106,8 @@ internal static class ClientExamples
         #region conflicts
         await foreach (var conflict in client.Conflicts.ListAsync("carts"))
         {
-            await client.Conflicts.ResolveAsync(
-                "carts", conflict.Key, ExampleJson.Default.Cart,
+            await client.Conflicts.ResolveAsync<Cart>(
+                "carts", conflict.Key,
                 carts => new Cart([.. carts.SelectMany(cart => cart.Items).Distinct()]));
         }
         #endregion
@@ -173,7 +162,9 @@ internal sealed record Reading(string Sensor, byte[] Value);
 internal sealed record User(string Name, int Logins);
 
 internal sealed record Cart(IReadOnlyList<string> Items);
+#endregion
 
+#region context
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(User))]
 [JsonSerializable(typeof(Cart))]

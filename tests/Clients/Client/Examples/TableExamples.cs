@@ -6,6 +6,29 @@ namespace RaftCluster.Tests.Client.Examples;
 /// <summary>The manual's service with customers and orders, which <c>ShopTests</c> runs.</summary>
 internal static class TableExamples
 {
+    internal static async Task<Product?> FirstAsync(Uri node)
+    {
+        #region tablefirst
+        using var client = new RaftClusterClient(node); // Such as new Uri("http://127.0.0.1:8001").
+        await client.Tables.EnsureSchemaAsync("products", new TableDefinition());
+        var products = client.Table<Product>("products");
+
+        await products.PutAsync("tea", new Product("Tea", Price: 4.5m, Stock: 7));
+        await products.PatchAsync("tea", p => p.Set(x => x.Price, 5));
+        await products.UpdateAsync("tea", tea => tea! with { Stock = tea.Stock - 1 });
+        var product = (await products.GetAsync("tea")).Row?.Value;
+        #endregion
+        return product;
+    }
+
+    internal static TableClient<Order> WithContext(RaftClusterClient client)
+    {
+        #region tablenative
+        var orders = client.Table("orders", ShopJson.Default.Order);
+        #endregion
+        return orders;
+    }
+
     internal static async Task<(TableClient<Customer>, TableClient<Order>)> StartAsync(RaftClusterClient client)
     {
         #region tablestart
@@ -20,16 +43,16 @@ internal static class TableExamples
                 Columns = [new("customer", ColumnType.Text), Column.Time("placed"), new("total", ColumnType.Number)],
             },
             new() { Indexes = { ["by-customer"] = new("customer", "placed") } });
-        var customers = client.Table("customers", ShopJson.Default.Customer);
-        var orders = client.Table("orders", ShopJson.Default.Order);
+        var customers = client.Table<Customer>("customers");
+        var orders = client.Table<Order>("orders");
         #endregion
         return (customers, orders);
     }
 
     internal static async Task<bool> SignUpAsync(RaftClusterClient client, string id, string email, DateTimeOffset placed)
     {
-        var customers = client.Table("customers", ShopJson.Default.Customer);
-        var orders = client.Table("orders", ShopJson.Default.Order);
+        var customers = client.Table<Customer>("customers");
+        var orders = client.Table<Order>("orders");
         #region tableunique
         try
         {
@@ -49,7 +72,7 @@ internal static class TableExamples
     internal static async Task<bool> PayAsync(RaftClusterClient client, TableClient<Order> orders, string key)
     {
         #region tablepay
-        await client.Tables.AddColumnAsync("orders", new Column("paid", ColumnType.Boolean).WithDefault("false"));
+        await client.Tables.AddColumnAsync("orders", new Column("paid", ColumnType.Boolean).WithDefault(false));
         var payment = await client.Transaction()
             .If(orders[key].Column("paid", Comparison.Equal, false))
             .If(orders[key].Column("total", Comparison.LessOrEqual, 100))
@@ -89,11 +112,17 @@ internal static class TableExamples
     }
 }
 
+#region tableproduct
+internal sealed record Product(string Name, decimal Price, int Stock);
+#endregion
+
 #region tabletypes
 internal sealed record Customer(string Email);
 
 internal sealed record Order(string Customer, DateTimeOffset Placed, decimal Total);
+#endregion
 
+#region tablecontext
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(Customer))]
 [JsonSerializable(typeof(Order))]

@@ -1,0 +1,81 @@
+using System.ComponentModel;
+using System.Text.Json;
+using RaftCluster.Client;
+using RaftCluster.Tests.Client.Examples;
+
+namespace RaftCluster.Tests.Integrations;
+
+/// <summary>Tables of plain classes and records, without a serializer context.</summary>
+public sealed class PlainTypeTests : AccountTests
+{
+    [Fact]
+    public async Task First_example_of_the_manual_puts_patches_and_updates()
+    {
+        FinishUpgrade();
+
+        Assert.Equal(new Product("Tea", 5, 6), await TableExamples.FirstAsync(Url));
+    }
+
+    [Fact]
+    public async Task Plain_class_works_in_transactions_filters_and_feeds()
+    {
+        await StoreAsync("{'unitPrice':1}");
+        var items = Client.Table<Item>("t");
+        var read = items.GetOperation("1");
+        var start = (await items.GetAsync("1", null, Cancellation)).Row!.Revision;
+
+        var result = await Client
+            .Transaction()
+            .Then(items.PutOperation("2", new() { UnitPrice = 2 }))
+            .Then(items.PatchOperation("1", p => p.Set(x => x.UnitPrice, 9)), read)
+            .CommitAsync(cancellation: Cancellation);
+        var cheap = new RangeQuery { Where = [Filter.Number("unitPrice", Comparison.Less, 5)] };
+        var feed = Client.Follow(new FeedQuery { Table = "t", From = start + 1 });
+        var changes = (await feed.FirstAsync(Cancellation)).Changes;
+
+        Assert.Equal((9, 3), (result.Of(read)!.Value.UnitPrice, result.Of(read)!.Value.Retries));
+        Assert.Equal("2", Assert.Single((await items.ListPageAsync(cheap, cancellation: Cancellation)).Rows).Key);
+        Assert.Equal([2, 9], changes.Select(one => one.After!.As<Item>().UnitPrice).Order());
+        Assert.Equal(2, (await items.Rows.GetAsync("2", null, Cancellation)).Row!.As<Item>().UnitPrice);
+    }
+
+    [Fact]
+    public async Task Defaults_are_numbers_and_booleans_and_text_needs_quotes()
+    {
+        Column[] columns =
+        [
+            new Column("a", ColumnType.Boolean).WithDefault(true),
+            new Column("b", ColumnType.Number).WithDefault(-7),
+            new Column("c", ColumnType.Number).WithDefault(4.25m),
+            new Column("d", ColumnType.Number).WithDefault(0.1),
+        ];
+
+        await StoreAsync("{}", new() { Columns = [.. columns] });
+
+        Assert.Equal("{'a':true,'b':-7,'c':4.25,'d':0.1}", await StoredAsync());
+        Assert.Throws<ArgumentOutOfRangeException>(() => columns[3].WithDefault(double.NaN));
+        var text = Assert.Throws<JsonException>(() => new Column("plan", ColumnType.Text).WithDefault("trial"));
+        Assert.Contains("'plan' must be JSON", text.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Editors_offer_only_the_patch_that_names_its_changes()
+    {
+        var offered = typeof(TableClient<Item>)
+            .GetMethods()
+            .Where(one => one.Name == "PatchAsync")
+            .Where(one =>
+                one.GetCustomAttributes(typeof(EditorBrowsableAttribute), inherit: false)
+                    is not [EditorBrowsableAttribute { State: EditorBrowsableState.Never }]
+            );
+
+        Assert.Equal(typeof(Action<PatchBuilder<Item>>), Assert.Single(offered).GetParameters()[1].ParameterType);
+    }
+
+    private sealed class Item
+    {
+        public int UnitPrice { get; set; }
+
+        public int Retries { get; init; } = 3;
+    }
+}
