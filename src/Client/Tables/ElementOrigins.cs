@@ -36,8 +36,7 @@ internal static class ElementOrigins
             }
         }
 
-        // A value that only one removed element has, such as an id, is a vote for it. So is the position, but it loses
-        // a tie.
+        // A value that only one removed element has, such as an id, is a vote for it. So is the position.
         var removed = unused.Values.SelectMany(static equal => equal).ToHashSet();
         var owners = removed
             .SelectMany(from =>
@@ -49,16 +48,15 @@ internal static class ElementOrigins
         var candidates = added
             .SelectMany(to =>
                 Fields(after[to])
-                    .Select(field => owners[field])
-                    .Where(static all => all.Count() == 1)
-                    .Select(static all => all.First())
-                    .Append(to)
-                    .Select(from => (From: from, To: to))
+                    .Where(field => owners[field].Count() == 1)
+                    .Select(field => (From: owners[field].First(), To: to, Weight: WeightOf(field.Value)))
+                    .Append((From: to, To: to, Weight: 1))
             )
-            .CountBy(static pair => pair)
-            .OrderByDescending(static votes => (votes.Value, votes.Key.From != votes.Key.To))
+            .GroupBy(static vote => (vote.From, vote.To), static vote => vote.Weight)
+            .OrderByDescending(static votes => votes.Sum())
+            .Select(static votes => votes.Key)
             .ToList();
-        foreach (var ((from, to), _) in candidates)
+        foreach (var (from, to) in candidates)
         {
             if (removed.Contains(from) && added.Remove(to))
             {
@@ -69,6 +67,15 @@ internal static class ElementOrigins
 
         return pairs;
     }
+
+    /// <summary>Text identifies an element best. Numbers, and above all Booleans, may be equal by chance.</summary>
+    private static int WeightOf(string json) =>
+        json[0] switch
+        {
+            '"' => 100,
+            't' or 'f' or 'n' => 1,
+            _ => 10,
+        };
 
     private static string Text(JsonNode? node) => node?.ToJsonString() ?? "null";
 
