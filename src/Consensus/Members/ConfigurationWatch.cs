@@ -82,7 +82,8 @@ internal sealed class ConfigurationWatch(
     /// <summary>Checks whether a configuration that is committed here has removed this node.</summary>
     /// <remarks>
     /// A node that catches up may pass an old removal, after which it was added again. So a removal counts only once
-    /// this node has caught up. Until then, the members report a real removal when it calls them.
+    /// this node has caught up. Until then, the members report a real removal when it calls them. A crash can take
+    /// its commit index back to such a removal, but its log still has the addition.
     /// </remarks>
     public void CheckForRemoval(long commitIndex)
     {
@@ -95,6 +96,7 @@ internal sealed class ConfigurationWatch(
         var leaderCommit = Volatile.Read(ref _leaderCommit);
         if (
             rebuild.Disk == DiskState.Intact
+            && callers.Find(options.Self.Id) is null
             && HasCaughtUp(commitIndex, log.TermAt(commitIndex), leaderCommit, raft.Term)
         )
         {

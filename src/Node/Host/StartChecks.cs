@@ -73,7 +73,9 @@ internal static partial class StartChecks
     {
         // A node that is being rebuilt, or began with an empty folder, replays old entries. Its members may be those of
         // a time when it was removed, before it was added again. If it really is removed, the others will report that.
-        var isCatchingUp = IsBeingRebuilt(storage) || storage.IsNew;
+        // A crash after the catch-up can take the rows back to that time, but the log still has the addition.
+        var isCatchingUp =
+            IsBeingRebuilt(storage) || storage.IsNew || storage.Newest.Configuration.Find(options.Node) is not null;
         var committed = storage.Committed;
         if (isCatchingUp || committed.Configuration.Find(options.Node) is not null)
         {

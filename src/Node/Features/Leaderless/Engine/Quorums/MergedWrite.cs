@@ -111,9 +111,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
             return new StampedWrite(new RowOutcome.SumTooLong());
         }
 
-        if (edit.Mismatch is { } mismatch)
+        if (edit.HasMismatch)
         {
-            return new StampedWrite(new RowOutcome.PathMismatch(mismatch));
+            return new StampedWrite(new RowOutcome.PathMismatch());
         }
 
         // VersionOf combines a row's branches into the one version that clients see.
