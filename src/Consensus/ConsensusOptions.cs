@@ -35,6 +35,9 @@ public sealed record ConsensusOptions
 
     internal Func<string, Task<IPAddress[]>> Resolve { get; init; } = Dns.GetHostAddressesAsync;
 
+    /// <summary>Connects to a peer address in place of a socket; null except in a simulation.</summary>
+    internal Func<PeerAddress, CancellationToken, Task<IPeerSocket>>? SimulatedNetwork { get; init; }
+
     /// <summary>Secures the connections between nodes; null for clear text.</summary>
     internal IPeerProtection? Protection { get; init; }
 

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// Any failure closes the socket and fails all calls, so that a late response is never mistaken for another request's.
 /// </summary>
 /// <param name="socket">The socket, which this owns.</param>
-internal sealed class CallPipeline(PeerSocket socket, TimeProvider time) : IDisposable
+internal sealed class CallPipeline(IPeerSocket socket, TimeProvider time) : IDisposable
 {
     private readonly Lock _gate = new();
 

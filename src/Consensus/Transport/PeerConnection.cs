@@ -285,7 +285,7 @@ internal sealed partial class PeerConnection(
         // Use a short timeout, because the system retransmits a lost first packet only after growing pauses.
         using var expiry = new TimeLimit(stepLimit, clocks.Local, _closing.Token);
         var token = expiry.Token;
-        PeerSocket? connecting = null;
+        IPeerSocket? connecting = null;
         EndPoint? remote = null;
         try
         {

@@ -47,6 +47,9 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// </summary>
     public PeerHost? Alternative { private get; init; }
 
+    /// <summary>Connects in place of a socket; null except in a simulation.</summary>
+    public Func<CancellationToken, Task<IPeerSocket>>? Simulated { get; init; }
+
     /// <summary>
     /// The process that responded last; null for none. Connections to any other one are dropped, so that the channels
     /// of a link never count two processes as one member.

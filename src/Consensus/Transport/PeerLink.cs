@@ -57,6 +57,7 @@ internal sealed class PeerLink : IPeerLink
                 !options.StrictAddresses && options.AlternativeAddress(to.Id) is { } other && other != to.Peer
                     ? new PeerHost(other, options.Resolve, TimeProvider.System)
                     : null,
+            Simulated = options.SimulatedNetwork is { } connect ? token => connect(to.Peer, token) : null,
         };
 
         _callTimeout = options.ElectionTimeout * 2;

@@ -4,7 +4,7 @@ using System.Net.Sockets;
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>A connection to another node: a socket, optionally wrapped in a secure stream.</summary>
-internal sealed class PeerSocket : IDisposable
+internal sealed class PeerSocket : IPeerSocket
 {
     private readonly Socket _socket;
     private Stream? _protected;
@@ -21,25 +21,21 @@ internal sealed class PeerSocket : IDisposable
 
     /// <summary>Connects.</summary>
     /// <exception cref="SocketException">No process listens there, or the host is unreachable.</exception>
-    public static async ValueTask<PeerSocket> ConnectAsync(PeerHost host, CancellationToken token) =>
-        new(await host.ConnectAsync(token));
+    public static async ValueTask<IPeerSocket> ConnectAsync(PeerHost host, CancellationToken token) =>
+        host.Simulated is { } connect ? await connect(token) : new PeerSocket(await host.ConnectAsync(token));
 
     /// <inheritdoc cref="PeerHost.ConnectToOwnAddressAsync"/>
-    public static async ValueTask<PeerSocket> ConnectToOwnAddressAsync(PeerHost host, CancellationToken token) =>
-        new(await host.ConnectToOwnAddressAsync(token));
+    public static async ValueTask<IPeerSocket> ConnectToOwnAddressAsync(PeerHost host, CancellationToken token) =>
+        host.Simulated is { } connect
+            ? await connect(token)
+            : new PeerSocket(await host.ConnectToOwnAddressAsync(token));
 
-    /// <summary>
-    /// Runs the TLS handshake, in which the other end must prove that it is the member <paramref name="to"/>. All later
-    /// traffic is encrypted.
-    /// </summary>
-    /// <exception cref="IOException">The other end is not that node.</exception>
     public async ValueTask ProtectAsync(Member to, IPeerProtection protection, CancellationToken token) =>
         _protected = await protection.ProtectAsync(new NetworkStream(_socket), to, token);
 
     public ValueTask SendAsync(ReadOnlyMemory<byte> frame, CancellationToken token) =>
         _protected is null ? SendClearAsync(frame, token) : _protected.WriteAsync(frame, token);
 
-    /// <summary>Receives the bytes that are available. Returns 0 when the connection has ended.</summary>
     public ValueTask<int> ReceiveAsync(Memory<byte> into, CancellationToken token) =>
         _protected is null ? _socket.ReceiveAsync(into, token) : _protected.ReadAsync(into, token);
 

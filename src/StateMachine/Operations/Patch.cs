@@ -161,13 +161,12 @@ public abstract partial record Operation
                 return null;
             }
 
-            PathMismatch? mismatch = null;
             var merged = hasPaths
-                ? PathPatch.Apply(target.RootElement, patch.RootElement, missing, hides, out mismatch)
+                ? PathPatch.Apply(target.RootElement, patch.RootElement, missing, hides)
                 : MergePatch.Apply(target.RootElement, patch.RootElement, keepNulls, missing, hides);
             if (merged is null)
             {
-                rows.Fail(new OperationFailure.Mismatched(mismatch));
+                rows.Fail(FailureKind.NotAnObject, PathPatch.Mismatch);
                 return null;
             }
 

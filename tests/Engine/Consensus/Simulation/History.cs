@@ -14,6 +14,9 @@ internal sealed class History(Func<TimeSpan> clock, int voters)
     private readonly Dictionary<long, long> _committed = [];
     private readonly List<string> _lines = [];
 
+    // The last index that each term's leader has committed.
+    private readonly Dictionary<long, long> _leaderCommits = [];
+
     // How far each follower has stored each term's leader's log, and the number of its last reply that counts.
     private readonly Dictionary<(int Node, long Term), long> _stored = [];
     private readonly Dictionary<int, long> _lastReplies = [];
@@ -95,8 +98,28 @@ internal sealed class History(Func<TimeSpan> clock, int voters)
     {
         lock (_gate)
         {
+            _leaderCommits[term] = Math.Max(index, _leaderCommits.GetValueOrDefault(term));
             var followers = _stored.Count(stored => stored.Key.Term == term && stored.Value >= index);
             Require(followers >= voters / 2, $"index {index} of term {term} is committed with {followers} followers");
+        }
+    }
+
+    /// <summary>A new leader has all that the leaders of earlier terms have committed.</summary>
+    /// <remarks><paramref name="has"/> says whether it has the entry of an index and a term.</remarks>
+    public void RequireComplete(int node, long term, Func<long, long, bool> has)
+    {
+        KeyValuePair<long, long>[] earlier;
+        lock (_gate)
+        {
+            earlier = [.. _leaderCommits.Where(commit => commit.Key < term)];
+        }
+
+        foreach (var (itsTerm, index) in earlier)
+        {
+            Require(
+                has(index, itsTerm),
+                $"{NameOf(node)} leads in term {term} without the committed entry {index} of term {itsTerm}"
+            );
         }
     }
 
@@ -126,14 +149,15 @@ internal sealed class History(Func<TimeSpan> clock, int voters)
         }
     }
 
-    /// <summary>The violation with the last lines before it; null for none.</summary>
+    /// <summary>The violation, with all faults and the last other lines before it; null for none.</summary>
     public string? Report(int seed)
     {
         lock (_gate)
         {
-            return Violation is null
-                ? null
-                : $"seed {seed}: {Violation}\n{string.Join('\n', _lines.TakeLast(LinesShown))}";
+            var shown = _lines.Where(
+                (line, at) => at >= _lines.Count - LinesShown || line.Contains(" * ", StringComparison.Ordinal)
+            );
+            return Violation is null ? null : $"seed {seed}: {Violation}\n{string.Join('\n', shown)}";
         }
     }
 }

@@ -46,6 +46,12 @@ public sealed class ReplicationMutantTests
     [MemberData(nameof(Mutants))]
     public Task Real_cores_break_a_promise_with_the_mutant(string mutant) => CatchAsync(mutant, CoreCluster.RunAsync);
 
+    [Theory]
+    [InlineData(ReplicationMutants.LeadAloneWhileNew)]
+    [InlineData(Mutant.ResendCommitted)]
+    public Task Whole_nodes_break_a_promise_with_the_mutant(string mutant) =>
+        CatchAsync(mutant, seed => NodeCluster.RunAsync(seed, new Coverage()));
+
     private static async Task CatchAsync(string mutant, Func<int, Task<History>> run)
     {
         Mutant.Begin(mutant, Mutant.LocalClock);

@@ -1,0 +1,43 @@
+namespace RaftCluster.Tests.Consensus.Simulation;
+
+/// <summary>What the runs of <see cref="NodeCluster"/> must exercise, or their checks would prove nothing.</summary>
+internal enum Exercised
+{
+    StartWithOneVoter,
+    StartWithSeveralVoters,
+    Promotion,
+    Demotion,
+    Removal,
+    ReusedName,
+    ExitAfterRemoval,
+    LostDiskWithJoin,
+    LostDiskWithMembers,
+    LostLogOrRows,
+    RestartInCatchUp,
+    WriteAtLeader,
+    ForwardedWrite,
+    RejectedWrite,
+    UnknownWrite,
+
+    /// <summary>The response to a forwarded write was lost, and the follower found the write in its log.</summary>
+    RecoveredWrite,
+
+    /// <summary>The response was lost, and the follower saw the term end without the write.</summary>
+    DiscardedWrite,
+    Read,
+    CompactedLog,
+    InstalledSnapshot,
+}
+
+/// <summary>Counts what runs have exercised.</summary>
+internal sealed class Coverage
+{
+    private readonly long[] _counts = new long[Enum.GetValues<Exercised>().Length];
+
+    public IEnumerable<Exercised> Missing => Enum.GetValues<Exercised>().Where(what => _counts[(int)what] == 0);
+
+    public void Add(Exercised what, long count = 1) => Interlocked.Add(ref _counts[(int)what], count);
+
+    public override string ToString() =>
+        string.Join(", ", Enum.GetValues<Exercised>().Select(what => $"{what} {_counts[(int)what]}"));
+}
