@@ -34,6 +34,9 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.Patch.HasPaths"/>.</summary>
     public const byte OfPathPatches = 9;
 
+    /// <summary>The oldest format that has <see cref="FailureKind.PathMismatch"/>.</summary>
+    public const byte OfNamedMismatches = 10;
+
     /// <summary>The oldest format whose readers know <see cref="SystemTables.Dropped"/>.</summary>
     public const byte OfDroppedNames = 9;
 

@@ -63,6 +63,9 @@ public enum FailureKind : byte
 
     /// <summary>A site that was taken over by force may have applied an earlier attempt.</summary>
     InDoubt = 19,
+
+    /// <summary>A path of a patch does not match the row. The outcome has the step and the cause.</summary>
+    PathMismatch = 20,
 }
 
 public static class FailureKinds

@@ -22,7 +22,7 @@ public sealed class UpgradeFinishTests
             StatusReport.LastRaisedWithoutAll
         );
         Assert.Contains(
-            "state version 9: the newest formats",
+            "state version 10: the newest formats",
             await RunAsync(node, 0, "status"),
             StringComparison.Ordinal
         );
@@ -34,7 +34,7 @@ public sealed class UpgradeFinishTests
         await using var cluster = await TestCluster.StartAsync(1, "--state-version", "3");
         var node = cluster.Nodes[0];
         _ = await node.Client.PutAsync("a", "1");
-        Assert.Contains("3 of 9: held back by n1", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
+        Assert.Contains("3 of 10: held back by n1", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
         var refusal = await RunAsync(node, ExitCodes.Rejected, "upgrade", "finish");
         Assert.Contains("n1 supports up to 3", refusal, StringComparison.Ordinal);
 
@@ -42,11 +42,11 @@ public sealed class UpgradeFinishTests
         node.StartWith();
         await cluster.ReadyAsync();
         _ = await node.Client.PutAsync("a", "2");
-        Assert.Contains("3 of 9: a rollback is possible", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
+        Assert.Contains("3 of 10: a rollback is possible", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
 
-        Assert.Contains("state version 9", await RunAsync(node, 0, "upgrade", "finish"), StringComparison.Ordinal);
+        Assert.Contains("state version 10", await RunAsync(node, 0, "upgrade", "finish"), StringComparison.Ordinal);
         using var again = JsonDocument.Parse(await RunAsync(node, 0, "upgrade", "finish", "--json"));
-        Assert.Equal(9, again.RootElement.GetProperty("stateVersion").GetInt32());
+        Assert.Equal(10, again.RootElement.GetProperty("stateVersion").GetInt32());
     }
 
     private static async Task<string> RunAsync(NodeProcess node, int code, params string[] arguments)

@@ -132,7 +132,7 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
     /// The newest state version that this release's nodes support. The state version determines which log and storage
     /// formats a cluster uses.
     /// </summary>
-    internal const int NewestStateVersion = 9;
+    internal const int NewestStateVersion = 10;
 
     /// <summary>The newest state version that a cluster can reach while a voter is down.</summary>
     internal const int LastRaisedWithoutAll = 8;

@@ -4,28 +4,11 @@ using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Consensus.Members;
 
-internal enum ForkVerdict
-{
-    /// <summary>Nothing contradicts the configuration.</summary>
-    None,
-
-    /// <summary>Some voters contradict it. After a real change, that soon ends.</summary>
-    Suspected,
-
-    Proven,
-}
-
 /// <summary>
 /// Detects a node that belongs to a copy of this cluster. Another node's committed configuration is believed only if
 /// neither this node's log nor its voters, at their configured addresses, contradict it. That is checked at both ends
-/// of each connection, and before this node exits on another's word.
+/// of each connection, and before this node exits on another's word. <see cref="ForkSurvey"/> has the rules.
 /// </summary>
-/// <remarks>
-/// Any majority of the voters includes one that has stored the next committed configuration. A majority that was rolled
-/// back lacks it too, but must follow the node that has it. So the voters count only against a configuration that
-/// displaces one of them which is still running, or against a caller that is not a known member. Voters that have
-/// had no leader since they started may include a replaced machine, so they yield to one voter that has the change.
-/// </remarks>
 internal sealed class ForkDetector(
     ConsensusOptions options,
     CallerMembership members,
@@ -197,85 +180,37 @@ internal sealed class ForkDetector(
 
     private async Task<ForkVerdict> SurveyAsync(MembersReport claim, bool isStranger)
     {
-        // After a restart, nobody may know yet that the newest configuration is committed. Then both must agree.
-        var (settled, newest) = (members.Settled, members.Newest);
-        newest = newest.Index < claim.Index ? newest : settled;
-        ClusterConfiguration[] known = [settled.Configuration, newest.Configuration];
-        var voters = known.SelectMany(one => one.Voters).Select(voter => voter.Member).Distinct().ToList();
-
-        // A change that this node has stored itself is not in doubt.
-        var displaced = voters.FindAll(voter =>
-            !claim.Members.IsEmpty && !claim.Lists(voter) && members.Find(voter.Id) == voter
-        );
-        if (claim.Index <= settled.Index || (!isStranger && displaced.Count == 0))
-        {
-            return ForkVerdict.None;
-        }
+        var survey = new ForkSurvey(claim, isStranger, members.Settled, members.Newest);
 
         // The first handshakes of a process are slow, and may time out although the voter is reachable.
         var isStarting = !Own.HadLeader;
-        var waiting = voters.ConvertAll(async voter =>
-            (Voter: voter, Report: await AskAsync(voter) ?? (isStarting ? await AskAsync(voter) : null))
-        );
-        var (verdict, isDisputed) = (ForkVerdict.None, isStranger);
-        var (wasActive, hasWitness) = (false, false);
-        HashSet<Member> confirming = [];
-        HashSet<Member> lacking = [];
-        HashSet<Member> possible = [.. voters];
-        while (displaced.Count > 0 || (waiting.Count > 0 && isDisputed && IsMajority(possible)))
+        var waiting = survey
+            .Voters.Select(async voter =>
+                (Voter: voter, Report: await AskAsync(voter) ?? (isStarting ? await AskAsync(voter) : null))
+            )
+            .ToList();
+        Dictionary<Member, MembersReport?> reports = [];
+        while (true)
         {
-            // One voter has the change, and too few are left to disprove it.
-            var isConfirmed = confirming.Count > 0 && !IsMajority(possible);
-            var timeout = isConfirmed ? TimeoutForVoter : TimeoutForDecidingVoter;
+            var (verdict, wait) = survey.Decide(reports);
+            if (wait == SurveyWait.None)
+            {
+                return verdict;
+            }
+
+            var timeout = wait == SurveyWait.Brief ? TimeoutForVoter : TimeoutForDecidingVoter;
             var responding = Task.WhenAny(waiting);
             await ((Task)responding).WaitAsync(timeout, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!responding.IsCompleted)
             {
-                break;
+                return verdict;
             }
 
             var next = await responding;
             waiting.Remove(next);
-            var (voter, found) = await next;
-
-            // The rest can't outvote such a majority, and a voter that was removed because it hangs never responds.
-            var confirms = found?.Index == claim.Index && found.Members.SequenceEqual(claim.Members);
-            if (confirms && confirming.Add(voter) && IsMajority(confirming))
-            {
-                return ForkVerdict.None;
-            }
-
-            if (displaced.Remove(voter) && found?.Lists(voter) == true)
-            {
-                isDisputed = true;
-                verdict = found.HasLeader ? ForkVerdict.Suspected : verdict;
-            }
-
-            if (
-                found?.Newest is { } last
-                && (last.Index <= settled.Index || last == new LogMark(newest.Term, newest.Index))
-            )
-            {
-                lacking.Add(voter);
-                wasActive |= found.HadLeader || claim.HasForkedFrom(found);
-            }
-            else
-            {
-                possible.Remove(voter);
-                hasWitness |= found?.Newest is not null && found.Lists(voter);
-            }
-
-            if (isDisputed && wasActive && IsMajority(lacking))
-            {
-                return ForkVerdict.Proven;
-            }
+            var (voter, report) = await next;
+            reports.Add(voter, report);
         }
-
-        // This is no proof, because a voter that has the change may still start.
-        return isDisputed && !hasWitness && IsMajority(lacking) ? ForkVerdict.Suspected : verdict;
-
-        bool IsMajority(HashSet<Member> some) =>
-            Array.TrueForAll(known, one => one.Voters.Count(voter => some.Contains(voter.Member)) >= one.Majority);
     }
 
     // It has its own link, because a failed probe makes a link drop its connections to an alternative address.

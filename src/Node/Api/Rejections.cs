@@ -55,6 +55,13 @@ internal static class Rejections
             {
                 Outcome = ProblemOutcome.Unknown,
             },
+            Outcome.Failed { Mismatch: { } mismatch } failed => PatchRejections.Of(
+                mismatch,
+                change.FieldOf(failed)
+            ) with
+            {
+                Revision = failed.Revision,
+            },
             Outcome.Failed failed => new Problem(Code(failed.Kind), Reword(failed.Detail), change.FieldOf(failed))
             {
                 Revision = failed.Revision,

@@ -27,6 +27,21 @@ internal sealed partial class EntryApplication
             ? new Outcome.Failed(position.Revision, FailureKind.UniqueViolation, Operation: -1, index.Name)
             : null;
 
+    // Older nodes store this text for every mismatch, and all replicas must store the same bytes.
+    private Outcome InFormatOfEntry(Outcome outcome) =>
+        outcome is Outcome.Failed { Kind: FailureKind.PathMismatch } failed
+        && (_entryFormat < EntryFormats.OfNamedMismatches || failed.Mismatch is null)
+            ? failed with
+            {
+                Kind = FailureKind.NotAnObject,
+                Detail =
+                    "a path of the patch does not match the row: a name needs an object, and an index an existing "
+                    + "array element; a name in checkCase must not be stored in another letter case; "
+                    + "with requireParent, no parent may be missing or null",
+                Mismatch = null,
+            }
+            : outcome;
+
     // Adds to the violation of a unique index the last operation that wrote the offending row. Outcomes are stored, so
     // an entry that an older node may apply too gets none.
     private Outcome.Failed NameViolation(Outcome.Failed failed, Overlay overlay, Transaction transaction, bool inElse)

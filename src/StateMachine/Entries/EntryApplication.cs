@@ -183,24 +183,26 @@ internal sealed partial class EntryApplication
     }
 
     private Outcome Run(ref AppliedPosition position, in TransactionView transaction, ReadOnlySpan<Fence> fences) =>
-        transaction.Kind switch
-        {
-            CommandKind.Put or CommandKind.Delete or CommandKind.DeleteRange => RunCommand(
-                ref position,
-                transaction,
-                fences
-            ),
-            CommandKind.Transaction when transaction.Transaction!.Then is [Operation.MergeChanges merge, ..] =>
-                MergeChanges(ref position, transaction.Transaction, merge),
-            CommandKind.Transaction when transaction.Transaction!.Then is [Operation.Import, ..] => Import(
-                ref position,
-                transaction.Transaction.Then,
-                fences
-            ),
-            CommandKind.Transaction => Transact(ref position, transaction.Transaction!, fences),
-            CommandKind.Clear => Clear(ref position, transaction.Clearing!, fences),
-            _ => throw new InvariantException($"unknown command {transaction.Kind}"),
-        };
+        InFormatOfEntry(
+            transaction.Kind switch
+            {
+                CommandKind.Put or CommandKind.Delete or CommandKind.DeleteRange => RunCommand(
+                    ref position,
+                    transaction,
+                    fences
+                ),
+                CommandKind.Transaction when transaction.Transaction!.Then is [Operation.MergeChanges merge, ..] =>
+                    MergeChanges(ref position, transaction.Transaction, merge),
+                CommandKind.Transaction when transaction.Transaction!.Then is [Operation.Import, ..] => Import(
+                    ref position,
+                    transaction.Transaction.Then,
+                    fences
+                ),
+                CommandKind.Transaction => Transact(ref position, transaction.Transaction!, fences),
+                CommandKind.Clear => Clear(ref position, transaction.Clearing!, fences),
+                _ => throw new InvariantException($"unknown command {transaction.Kind}"),
+            }
+        );
 
     /// <summary>
     /// Applies a single put, delete or range delete. It is rejected if a guard covers its rows and it lacks the fence

@@ -29,7 +29,7 @@ namespace RaftCluster.StateMachine;
 public static class EntryCodec
 {
     /// <summary>The newest format this code writes. It reads every format up to this one.</summary>
-    public const byte Format = 9;
+    public const byte Format = 10;
 
     /// <summary>The length of an entry's header, in bytes.</summary>
     public const int HeaderLength = 1 + 16 + 8 + 2;

@@ -14,12 +14,6 @@ namespace RaftCluster.StateMachine.Json;
 /// </remarks>
 public static class PathPatch
 {
-    /// <summary>Why a patch can't be applied to a row.</summary>
-    public const string Mismatch =
-        "a path of the patch does not match the row: a name needs an object, and an index an existing array element"
-        + "; a name in checkCase must not be stored in another letter case"
-        + "; with requireParent, no parent may be missing or null";
-
     /// <summary>Returns the patched row; null if the patch is malformed, or a path does not match the row.</summary>
     /// <param name="missing">As for <see cref="MergePatch.Apply"/>.</param>
     /// <param name="hides">As for <see cref="MergePatch.Apply"/>.</param>
@@ -27,9 +21,11 @@ public static class PathPatch
         JsonElement row,
         JsonElement patch,
         ReadOnlyMemory<byte> missing,
-        ReadOnlySpan<byte> hides
+        ReadOnlySpan<byte> hides,
+        out PathMismatch? mismatch
     )
     {
+        mismatch = null;
         if (Read(patch) is not { } steps)
         {
             return null;
@@ -43,20 +39,21 @@ public static class PathPatch
                 var hidden = at < hides.Length ? (ValueKinds)hides[at] : ValueKinds.None;
                 if (!row.TryGetProperty(column.Name, out var stored) || hidden.Includes(stored))
                 {
-                    steps.Insert(0, new Step([new Segment(column.Name, Index: 0)], column.Value));
+                    steps.Insert(0, new Step([new PathSegment(column.Name, Index: 0)], column.Value));
                 }
             }
         }
 
-        return ApplyAt(row, steps, depth: 0);
+        return ApplyAt(row, steps, depth: 0, out mismatch);
     }
 
     /// <summary>Patches the value to which the first <paramref name="depth"/> segments of all steps lead.</summary>
     /// <returns>The new value; empty if there is none; null if a path does not match.</returns>
-    internal static byte[]? ApplyAt(JsonElement value, IEnumerable<Step> steps, int depth)
+    internal static byte[]? ApplyAt(JsonElement value, IEnumerable<Step> steps, int depth, out PathMismatch? mismatch)
     {
         var json = new ArrayBufferWriter<byte>();
-        return Write(json, Resolve(value, steps, depth), depth) ? json.WrittenSpan.ToArray() : null;
+        mismatch = Write(json, Resolve(value, steps, depth), depth);
+        return mismatch is null ? json.WrittenSpan.ToArray() : null;
     }
 
     /// <summary>Returns null for a malformed patch.</summary>
@@ -78,8 +75,8 @@ public static class PathPatch
             var segments = path.EnumerateArray()
                 .Select(static segment =>
                     segment.ValueKind == JsonValueKind.String
-                        ? new Segment(segment.GetString(), Index: 0)
-                        : new Segment(Name: null, segment.GetInt32())
+                        ? new PathSegment(segment.GetString(), Index: 0)
+                        : new PathSegment(Name: null, segment.GetInt32())
                 );
             var checksCase = step.TryGetProperty("checkCase", out var positions);
             if (checksCase && !ArePositionsIn(path, positions))
@@ -90,6 +87,7 @@ public static class PathPatch
             steps.Add(
                 new Step([.. segments], step.TryGetProperty("value", out var value) ? value : default)
                 {
+                    Position = steps.Count,
                     RequiresParent = step.TryGetProperty("requireParent", out _),
                     CheckCase = checksCase ? [.. positions.EnumerateArray().Select(static one => one.GetInt32())] : [],
                 }
@@ -131,15 +129,28 @@ public static class PathPatch
         return Read(patch!.RootElement)!.Exists(static step => step.Removes && step.Path[^1].Name is null);
     }
 
-    /// <summary>The fields whose names differ only in letter case from one that a step wants checked.</summary>
-    internal static IEnumerable<string> InOtherCase(IEnumerable<string> fields, IEnumerable<Step> steps, int depth)
+    /// <summary>Finds a step that wants a name checked which differs only in letter case from a field's.</summary>
+    /// <param name="isVisible">Which fields count; null for all.</param>
+    internal static PathMismatch? FindOtherCase(
+        IEnumerable<string> fields,
+        IEnumerable<Step> steps,
+        int depth,
+        Func<string, bool>? isVisible = null
+    )
     {
-        var names = steps
+        var checks = steps
             .Where(step => step.CheckCase.Contains(depth))
-            .Select(step => step.Path[depth].Name!)
-            .Distinct()
-            .ToLookup(Fold);
-        return names.Count == 0 ? [] : fields.Where(stored => names[Fold(stored)].Any(name => name != stored));
+            .DistinctBy(step => step.Path[depth].Name)
+            .ToLookup(step => Fold(step.Path[depth].Name!));
+        return checks.Count == 0
+            ? null
+            : fields
+                .SelectMany(stored =>
+                    checks[Fold(stored)]
+                        .Where(step => step.Path[depth].Name != stored && isVisible?.Invoke(stored) != false)
+                )
+                .FirstOrDefault()
+                ?.MismatchAt(depth, MismatchCause.OtherCase);
 
         // Only Latin, Greek and Cyrillic, because replicas must agree under every version of Unicode.
         static string Fold(string name) =>
@@ -171,56 +182,70 @@ public static class PathPatch
         return new Edit(value, isEmpty && below?.TrueForAll(static step => step.Removes) == true ? null : below);
     }
 
-    private static bool Write(ArrayBufferWriter<byte> json, Edit edit, int depth)
+    private static PathMismatch? Write(ArrayBufferWriter<byte> json, Edit edit, int depth)
     {
         if (edit.Below is null)
         {
             json.Write(edit.IsAbsent ? default : JsonMarshal.GetRawUtf8Value(edit.Value));
-            return true;
+            return null;
+        }
+
+        foreach (var step in edit.Below)
+        {
+            if (Check(edit.Value, step, step.Path[depth]) is { } cause)
+            {
+                return step.MismatchAt(depth, cause);
+            }
         }
 
         var steps = edit.Below.ToLookup(step => step.Path[depth]);
-        return edit.Value.ValueKind switch
-        {
-            JsonValueKind.Array => steps.All(group =>
-                group.Key.Name is null
-                && (group.Key.Index < edit.Value.GetArrayLength() || group.All(static step => step.Removes))
-            ) && WriteArray(json, edit.Value, steps, depth + 1),
-            JsonValueKind.Null or JsonValueKind.Undefined when edit.Below.Exists(static step => step.RequiresParent) =>
-                false,
-            JsonValueKind.Object or JsonValueKind.Null or JsonValueKind.Undefined => steps.All(static group =>
-                group.Key.Name is not null
-            ) && WriteObject(json, edit.Value, steps, depth + 1),
-            _ => false,
-        };
+        return edit.Value.ValueKind == JsonValueKind.Array
+            ? WriteArray(json, edit.Value, steps, depth + 1)
+            : WriteObject(json, edit.Value, steps, depth + 1);
     }
 
-    private static bool WriteArray(
+    /// <summary>Why a step can't follow a segment of its path into a parent; null if it can.</summary>
+    private static MismatchCause? Check(JsonElement parent, Step step, PathSegment segment) =>
+        (parent.ValueKind, IsIndex: segment.Name is null) switch
+        {
+            (JsonValueKind.Array, true) when step.Removes || segment.Index < parent.GetArrayLength() => null,
+            (JsonValueKind.Array, true) => MismatchCause.NoElement,
+            (JsonValueKind.Null or JsonValueKind.Undefined, _) when step.RequiresParent => MismatchCause.NoParent,
+            (JsonValueKind.Null or JsonValueKind.Undefined, true) when !step.Removes => MismatchCause.NoElement,
+            (JsonValueKind.Object or JsonValueKind.Null or JsonValueKind.Undefined, false) => null,
+            (_, true) => MismatchCause.NotAnArray,
+            (_, false) => MismatchCause.NotAnObject,
+        };
+
+    private static PathMismatch? WriteArray(
         ArrayBufferWriter<byte> json,
         JsonElement array,
-        ILookup<Segment, Step> steps,
+        ILookup<PathSegment, Step> steps,
         int depth
     )
     {
         json.Write("["u8);
-        var (start, matches) = (json.WrittenCount, true);
+        var start = json.WrittenCount;
         foreach (var (at, element) in array.EnumerateArray().Index())
         {
-            if (Resolve(element, steps[new Segment(Name: null, at)], depth) is { IsAbsent: false } edit)
+            if (Resolve(element, steps[new PathSegment(Name: null, at)], depth) is { IsAbsent: false } edit)
             {
                 json.Write(json.WrittenCount == start ? ""u8 : ","u8);
-                matches &= Write(json, edit, depth);
+                if (Write(json, edit, depth) is { } mismatch)
+                {
+                    return mismatch;
+                }
             }
         }
 
         json.Write("]"u8);
-        return matches;
+        return null;
     }
 
-    private static bool WriteObject(
+    private static PathMismatch? WriteObject(
         ArrayBufferWriter<byte> json,
         JsonElement value,
-        ILookup<Segment, Step> steps,
+        ILookup<PathSegment, Step> steps,
         int depth
     )
     {
@@ -234,9 +259,9 @@ public static class PathPatch
             }
         }
 
-        if (InOtherCase(fields.Keys, steps.SelectMany(static group => group), depth - 1).Any())
+        if (FindOtherCase(fields.Keys, steps.SelectMany(static group => group), depth - 1) is { } otherCase)
         {
-            return false;
+            return otherCase;
         }
 
         foreach (var group in steps)
@@ -245,27 +270,30 @@ public static class PathPatch
         }
 
         json.Write("{"u8);
-        var (start, matches) = (json.WrittenCount, true);
+        var start = json.WrittenCount;
         foreach (var (name, stored) in fields)
         {
-            if (Resolve(stored, steps[new Segment(name, Index: 0)], depth) is { IsAbsent: false } edit)
+            if (Resolve(stored, steps[new PathSegment(name, Index: 0)], depth) is { IsAbsent: false } edit)
             {
                 json.Write(json.WrittenCount == start ? ""u8 : ","u8);
                 UserJson.WriteString(json, name);
                 json.Write(":"u8);
-                matches &= Write(json, edit, depth);
+                if (Write(json, edit, depth) is { } mismatch)
+                {
+                    return mismatch;
+                }
             }
         }
 
         json.Write("}"u8);
-        return matches;
+        return null;
     }
 
-    /// <summary>A field's name, or an array index if the name is null.</summary>
-    internal readonly record struct Segment(string? Name, int Index);
-
-    internal sealed record Step(Segment[] Path, JsonElement Value)
+    internal sealed record Step(PathSegment[] Path, JsonElement Value)
     {
+        /// <summary>Its position in the patch, from 0.</summary>
+        public int Position { get; init; }
+
         /// <summary>The positions of the names that must not be stored in another letter case.</summary>
         public int[] CheckCase { get; init; } = [];
 
@@ -275,6 +303,8 @@ public static class PathPatch
         public (string Column, string? Entry) Target => (Path[0].Name!, Path.ElementAtOrDefault(1).Name);
 
         public bool Removes => Value.ValueKind == JsonValueKind.Undefined;
+
+        public PathMismatch MismatchAt(int depth, MismatchCause cause) => new(Position, Path, depth, cause);
     }
 
     /// <summary>A value, and the steps that remain to be applied inside it.</summary>

@@ -161,12 +161,13 @@ public abstract partial record Operation
                 return null;
             }
 
+            PathMismatch? mismatch = null;
             var merged = hasPaths
-                ? PathPatch.Apply(target.RootElement, patch.RootElement, missing, hides)
+                ? PathPatch.Apply(target.RootElement, patch.RootElement, missing, hides, out mismatch)
                 : MergePatch.Apply(target.RootElement, patch.RootElement, keepNulls, missing, hides);
             if (merged is null)
             {
-                rows.Fail(FailureKind.NotAnObject, PathPatch.Mismatch);
+                rows.Fail(new OperationFailure.Mismatched(mismatch));
                 return null;
             }
 

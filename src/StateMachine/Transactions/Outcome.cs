@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine;
 
@@ -31,7 +32,11 @@ public abstract record Outcome(long Revision)
     /// <param name="Operation">Which operation of the branch taken failed, from 0; -1 when it was none of them.</param>
     /// <param name="Detail">What exactly, for people.</param>
     public sealed record Failed(long Revision, FailureKind Kind, int Operation, string Detail, bool InElse = false)
-        : Outcome(Revision);
+        : Outcome(Revision)
+    {
+        /// <summary>The arguments of <see cref="FailureKind.PathMismatch"/>, which has no detail.</summary>
+        public PathMismatch? Mismatch { get; init; }
+    }
 
     /// <summary>The writer does not hold a lock that it named, or that guards what it wrote: nothing changed.</summary>
     /// <param name="Fence">The number of the present holder's grant; 0 when nobody holds the lock.</param>

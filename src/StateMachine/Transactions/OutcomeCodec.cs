@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Json;
+
 namespace RaftCluster.StateMachine;
 
 /// <summary>
@@ -11,8 +13,10 @@ namespace RaftCluster.StateMachine;
 ///   absent (3)     =
 ///   refused (4)    = row's revision:i64
 ///   transacted (5) = succeeded:u8, count:u16, result × count (see <see cref="ResultCodec"/>)
-///   failed (6)     = failure kind:u8, operation:i32 as u32, in else:u8, length:u16, detail
+///   failed (6)     = failure kind:u8, operation:i32 as u32, in else:u8, length:u16, detail,
+///                    and for the failure kind 20: step:u16, cause:u8, depth:u8, count:u8, segment × count
 ///   fenced (7)     = length:u16, lock name, fence:i64
+/// segment = 0:u8, index:u32 | 1:u8, length:u16, name
 /// </code>
 /// Of a failure, <c>operation</c> is the index of the operation that failed (-1 for none), and <c>in else</c> says
 /// whether it is in the transaction's else branch.
@@ -21,6 +25,9 @@ public static class OutcomeCodec
 {
     /// <summary>The format that this code writes, and the only one that it reads.</summary>
     public const byte Format = 1;
+
+    /// <summary>The bytes that are stored of a name in a path. An error shows fewer.</summary>
+    private const ushort MaxNameBytes = 400;
 
     private enum Kind : byte
     {
@@ -74,6 +81,11 @@ public static class OutcomeCodec
                 writer.U32((uint)failed.Operation);
                 writer.Flag(failed.InElse);
                 writer.Message(failed.Detail);
+                if (failed.Mismatch is { } mismatch)
+                {
+                    WriteMismatch(writer, mismatch);
+                }
+
                 break;
             case Outcome.Fenced fenced:
                 writer.Text(fenced.Lock, FieldLimits.MaximumKeyLength, "a lock's name must be within its limits");
@@ -141,6 +153,44 @@ public static class OutcomeCodec
         reader.Require(Enum.IsDefined(kind), "failure kind is unknown");
         var operation = (int)reader.U32("operation");
         var inElse = reader.Flag("in else");
-        return new Outcome.Failed(revision, kind, operation, reader.Text(ushort.MaxValue, "detail"), inElse);
+        return new Outcome.Failed(revision, kind, operation, reader.Text(ushort.MaxValue, "detail"), inElse)
+        {
+            Mismatch = kind == FailureKind.PathMismatch ? ReadMismatch(ref reader) : null,
+        };
+    }
+
+    private static void WriteMismatch(ByteWriter writer, PathMismatch mismatch)
+    {
+        writer.U16(mismatch.Step, "steps");
+        writer.U8((byte)mismatch.Cause);
+        writer.U8((byte)mismatch.Depth);
+        writer.U8((byte)mismatch.Path.Count);
+        foreach (var (name, index) in mismatch.Path)
+        {
+            writer.Flag(name is not null);
+            if (name is null)
+            {
+                writer.U32((uint)index);
+            }
+            else
+            {
+                writer.Message(name, MaxNameBytes);
+            }
+        }
+    }
+
+    private static PathMismatch ReadMismatch(scoped ref SpanReader reader)
+    {
+        var (step, cause, depth) = (reader.U16("step"), (MismatchCause)reader.U8("cause"), reader.U8("depth"));
+        var path = new PathSegment[reader.U8("path length")];
+        reader.Require(Enum.IsDefined(cause) && depth < path.Length, "path mismatch is unknown");
+        for (var i = 0; i < path.Length; i++)
+        {
+            path[i] = reader.Flag("is name")
+                ? new PathSegment(reader.Text(MaxNameBytes, "name"), Index: 0)
+                : new PathSegment(Name: null, (int)reader.U32("index"));
+        }
+
+        return new PathMismatch(step, path, depth, cause);
     }
 }

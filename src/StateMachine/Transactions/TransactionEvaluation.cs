@@ -79,6 +79,16 @@ internal static class TransactionEvaluation
                 why.Detail,
                 inElse
             ),
+            OperationFailure.Mismatched why => new Outcome.Failed(
+                revision,
+                FailureKind.PathMismatch,
+                operationIndex,
+                Detail: "",
+                inElse
+            )
+            {
+                Mismatch = why.Mismatch,
+            },
             OperationFailure.Guarded guarded => Fenced(rows, revision, guarded.Lock),
             _ => throw new InvariantException("an operation without a result must report a reason"),
         };

@@ -1,4 +1,5 @@
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Json;
 using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.StateMachine;
@@ -52,6 +53,23 @@ public sealed class OutcomeCodecTests
         var again = OutcomeCodec.Decode(OutcomeCodec.Encode(outcome));
         Assert.Equal(Describe(outcome), Describe(again));
         Assert.Equal((outcome as Outcome.Failed)?.Detail, (again as Outcome.Failed)?.Detail);
+    }
+
+    [Fact]
+    public void Mismatch_of_a_patch_has_the_bytes_of_state_version_10()
+    {
+        PathSegment[] path = [new("lïnes", 0), new(null, 70_000)];
+        var failed = new Outcome.Failed(8, FailureKind.PathMismatch, 2, "")
+        {
+            Mismatch = new PathMismatch(1023, path, 1, MismatchCause.NoElement),
+        };
+
+        var bytes = OutcomeCodec.Encode(failed);
+
+        Golden.Matches("outcome-1-mismatch", bytes);
+        var again = Assert.IsType<Outcome.Failed>(OutcomeCodec.Decode(bytes)).Mismatch!;
+        Assert.Equal(path, again.Path);
+        Assert.Equal(failed.Mismatch, again with { Path = path });
     }
 
     [Fact]

@@ -54,7 +54,8 @@ internal static class SharedLimits
             using var before = JsonDocument.Parse(value, StrictJson.Options);
             using var change = JsonDocument.Parse(patch.Value, StrictJson.Options);
             value = patch.HasPaths
-                ? PathPatch.Apply(before.RootElement, change.RootElement, patch.Missing, patch.Hides.Span) ?? value
+                ? PathPatch.Apply(before.RootElement, change.RootElement, patch.Missing, patch.Hides.Span, out _)
+                    ?? value
                 : MergePatch.Apply(
                     before.RootElement,
                     change.RootElement,

@@ -96,8 +96,8 @@ public sealed partial class MergedEdit
     /// </summary>
     public bool HasOverflowed => _hasAddedTooMuch || _unconvertedSums is { Count: > 0 };
 
-    /// <summary>Whether a path of <see cref="PatchPaths"/> did not match. The caller rejects such a write.</summary>
-    public bool HasMismatch { get; private set; }
+    /// <summary>The step of <see cref="PatchPaths"/> that did not match. The caller rejects such a write.</summary>
+    public PathMismatch? Mismatch { get; private set; }
 
     /// <summary>Writes the complete row.</summary>
     /// <param name="json">The row, a JSON object.</param>
@@ -204,12 +204,12 @@ public sealed partial class MergedEdit
     {
         using var patch = JsonIdentity.Parse(json);
         var all = PathPatch.Read(patch.RootElement)!;
-        HasMismatch |= PathPatch.InOtherCase(_columns.Keys, all, depth: 0).Any(name => VisibleValue(name) is not null);
+        Mismatch ??= PathPatch.FindOtherCase(_columns.Keys, all, depth: 0, name => VisibleValue(name) is not null);
         foreach (var steps in all.GroupBy(static step => step.Path[0].Name!))
         {
             using var before = VisibleValue(steps.Key) is { } visible ? JsonIdentity.Parse(visible) : null;
-            var patched = PathPatch.ApplyAt(before?.RootElement ?? default, steps, depth: 1);
-            HasMismatch |= patched is null;
+            var patched = PathPatch.ApplyAt(before?.RootElement ?? default, steps, depth: 1, out var mismatch);
+            Mismatch ??= mismatch;
             if (patched is null or [])
             {
                 _columns.Remove(steps.Key);

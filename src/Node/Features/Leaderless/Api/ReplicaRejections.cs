@@ -174,7 +174,7 @@ internal static class ReplicaRejections
                     + "nothing was done. Spread them over more rows, or give the nodes more memory",
                 "body"
             ),
-            RowOutcome.PathMismatch => new Problem(ProblemCode.Conflict, StateMachine.Json.PathPatch.Mismatch),
+            RowOutcome.PathMismatch failed => PatchRejections.Of(failed.Mismatch),
             RowOutcome.SumTooLong => new Problem(
                 ProblemCode.Conflict,
                 "a sum would have more than 1,000 digits before or after the decimal point; nothing was done. "

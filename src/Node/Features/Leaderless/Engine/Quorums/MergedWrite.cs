@@ -111,9 +111,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
             return new StampedWrite(new RowOutcome.SumTooLong());
         }
 
-        if (edit.HasMismatch)
+        if (edit.Mismatch is { } mismatch)
         {
-            return new StampedWrite(new RowOutcome.PathMismatch());
+            return new StampedWrite(new RowOutcome.PathMismatch(mismatch));
         }
 
         // VersionOf combines a row's branches into the one version that clients see.

@@ -119,7 +119,7 @@ internal abstract record RowOutcome
     public sealed record SumTooLong : RowOutcome;
 
     /// <summary>A path of the patch does not match the row. Nothing was done.</summary>
-    public sealed record PathMismatch : RowOutcome;
+    public sealed record PathMismatch(StateMachine.Json.PathMismatch Mismatch) : RowOutcome;
 
     /// <summary>The row's record would exceed its limits. Nothing was done.</summary>
     public sealed record TooLarge : RowOutcome;
