@@ -57,7 +57,7 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
     /// <summary>Whether it is a voter whose successor already votes, so that it is about to lose its vote.</summary>
     public bool IsOutgoing { get; init; }
 
-    /// <summary>The zone that its node was started with. Nodes announce it once there are read replicas.</summary>
+    /// <summary>The zone that its node was started with. Nodes announce it for read replicas and for spares.</summary>
     public string? Zone { get; init; }
 
     public string Id => Member.Id;

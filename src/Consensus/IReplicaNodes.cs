@@ -101,6 +101,9 @@ internal interface IReplicaHandler
     /// <summary>Names a table of which a dead member may have a row that no reachable one has; null for none.</summary>
     string? TableThatNeeds(string node, IReadOnlyList<string> unreachable);
 
+    /// <summary>The zone that the placement settings give a member. It overrules the option of its node.</summary>
+    string? ZoneOf(string node) => null;
+
     bool HasTables { get; }
 }
 

@@ -33,6 +33,7 @@ internal sealed partial class MembershipManager(
 
     // For each learner that is close behind: the timestamp since which it is, and the log's last index at that moment.
     private readonly Dictionary<string, (long At, long Last)> _caughtUpSince = new(StringComparer.Ordinal);
+    private readonly ZonePreference _zones = new(rules, time);
     private Task _running = Task.CompletedTask;
 
     public void Start() =>
@@ -76,6 +77,7 @@ internal sealed partial class MembershipManager(
                 else
                 {
                     _caughtUpSince.Clear();
+                    _zones.Reset();
                 }
             }
         }
@@ -119,16 +121,18 @@ internal sealed partial class MembershipManager(
     {
         var view = changes.View;
         var learners = view.Current.Members.Where(member => member is { IsVoter: false, Promotion: Promotion.Auto });
-        foreach (var learner in learners.Where(learner => !rules.IsSpare(view, learner)))
+        learners = learners.Where(learner => !rules.IsSpare(view, learner));
+        foreach (var learner in learners)
         {
             // The previous change of the members must be committed too.
-            if (!HasStayedCaughtUp(view, learner.Id) || !view.IsCommitted)
+            if (!HasStayedCaughtUp(view, learner.Id) || !view.IsCommitted || _zones.MustWait(view, learner, learners))
             {
                 continue;
             }
 
             // Promote one learner at a time. Even after a rejection, the next attempt waits the full period again.
             _caughtUpSince.Remove(learner.Id);
+            _zones.RecordAttempt(learner.Id);
             using var expiry = new TimeLimit(options.ElectionTimeout * 4, time, _stopping.Token);
             var promotion = new MemberChange.Alter(learner.Id) { Role = MemberRole.Voter };
             var response = await changes.ChangeAsync(promotion, expiry.Token);
@@ -145,12 +149,21 @@ internal sealed partial class MembershipManager(
     {
         var view = changes.View;
         replacements.ExplainWaits(view);
-        var spares = view.Current.Members.Where(member => rules.IsSpare(view, member)).Select(member => member.Id);
+        var spares = view.Current.Members.Where(member => rules.IsSpare(view, member)).ToList();
+        if (spares.Count > 0 && view.Current.Voters.All(voter => rules.Responds(view, voter.Id)))
+        {
+            _zones.Reset();
+        }
 
         // An attempt restarts a spare's waiting period, so one that keeps failing does not block the others.
-        var spare = spares.Where(id => HasStayedCaughtUp(view, id)).MinBy(id => _caughtUpSince[id].At);
+        var spare = spares
+            .Where(member => HasStayedCaughtUp(view, member.Id) && !_zones.MustWait(view, member, spares))
+            .MinBy(member => _caughtUpSince[member.Id].At)
+            ?.Id;
 #if CHAOS
-        spare = StateMachine.Mutant.Is(StateMachine.ReplacementMutants.PromoteBehind) ? spares.FirstOrDefault() : spare;
+        spare = StateMachine.Mutant.Is(StateMachine.ReplacementMutants.PromoteBehind)
+            ? spares.FirstOrDefault()?.Id
+            : spare;
 #endif
         if (!view.IsCommitted || rules.NextReplacement(view, spare) is not { } step)
         {
@@ -158,6 +171,11 @@ internal sealed partial class MembershipManager(
         }
 
         _caughtUpSince.Remove(step.Id);
+        if (step is MemberChange.Succeed)
+        {
+            _zones.RecordAttempt(step.Id);
+        }
+
         using var expiry = new TimeLimit(options.ElectionTimeout * 8, time, _stopping.Token);
         replacements.Record(view, step, await changes.ChangeAsync(step, expiry.Token));
     }

@@ -43,6 +43,19 @@ internal sealed partial class MembershipRules
             && view.Current.Voters.Count() >= MinVoters;
     }
 
+    /// <summary>
+    /// How badly a vote for this learner would spread the voters over the zones; the lowest is best. It counts the
+    /// voters of its zone that stay. A learner without a zone shares none, but one in a known free zone is safer.
+    /// </summary>
+    public (int Neighbours, bool HasNoZone) ZoneRank(MembershipView view, ConfiguredMember learner)
+    {
+        var zone = ZoneOf(learner);
+        var staying = view.Current.Voters.Where(voter => !voter.IsOutgoing && !IsDue(view, voter));
+        return zone is null ? (0, true) : (staying.Count(voter => ZoneOf(voter) == zone), false);
+
+        string? ZoneOf(ConfiguredMember member) => view.Replicas?.ZoneOf(member.Id) ?? member.Zone;
+    }
+
     /// <summary>The next step in replacing dead members; null if there is none now.</summary>
     /// <param name="spare">A spare that has stayed caught up; null for none.</param>
     public MemberChange? NextReplacement(MembershipView view, string? spare)

@@ -1,6 +1,7 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Membership;
 
@@ -115,7 +116,10 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         }
     }
 
-    /// <summary>Waits for a read replica first. Only those need zones, which raise the state version.</summary>
+    /// <summary>
+    /// Waits until zones are needed, because they raise the state version: for a read replica, or for the replacement
+    /// of dead voters, whose state version has them already.
+    /// </summary>
     private static async Task AnnounceZoneAsync(
         NodeOptions options,
         IClusterStatus consensus,
@@ -128,7 +132,12 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         while (Members().Any(member => member.Id == options.Node && member.Zone != options.Zone))
         {
             // The other members announce theirs at the same moment, and only one change runs at a time.
-            var isDue = Members().Any(member => member.IsReplica);
+            var isDue =
+                Members().Any(member => member.IsReplica)
+                || (
+                    options.ReplaceDeadVoters is not null
+                    && consensus.Status.StateVersion >= EntryFormats.OfOutgoingVoters
+                );
             if (isDue)
             {
                 _ = await client.SetZoneAsync((await consensus.WaitForLeaderAsync(stop)).Url, options, stop);

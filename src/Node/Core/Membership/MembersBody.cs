@@ -73,7 +73,8 @@ internal sealed record MemberBody(
         bool? PriorityAssigned = null,
     [Described("Present for a read replica: a learner that never votes, and is removed when it stops.")]
         bool? Replica = null,
-    [Described("Its node's option --zone; absent until the cluster has a read replica.")] string? NodeZone = null,
+    [Described("Its node's option --zone; absent without a read replica or --replace-dead-voters.")]
+        string? NodeZone = null,
     [Described("The member from which a read replica gets the log and snapshots.")] string? FedBy = null,
     [Described(
         "Present for a learner whose promote was explicitly set to auto. Its option --promote then has no effect."

@@ -244,6 +244,9 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     public string? TableThatNeeds(string node, IReadOnlyList<string> unreachable) =>
         _leaving.TableThatNeeds(node, unreachable);
 
+    /// <summary>The settings give a member without a zone its own name, which says nothing about where it is.</summary>
+    public string? ZoneOf(string node) => Placement.Settings.Of(node).Zone is { } zone && zone != node ? zone : null;
+
     public bool HasTables => Tables.Leaderless.Count > 0;
 
     public async ValueTask DisposeAsync()
