@@ -14,7 +14,7 @@ public static class ExitCodes
 
     /// <summary>
     /// The precondition or the fence does not hold, and nothing changed. For a transaction: its conditions failed, and
-    /// <c>else</c> ran.
+    /// <c>else</c> ran. For <c>node can-stop</c>: the node must not be stopped.
     /// </summary>
     public const int PreconditionFailed = 3;
 

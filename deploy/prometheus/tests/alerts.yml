@@ -1171,6 +1171,31 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterClockWrong
         exp_alerts: []
+  - name: RaftClusterRedundancyDegraded fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_redundancy_degraded{job="raftcluster",instance="n1:8001"}'
+        values: '0x10 1x20'
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: RaftClusterRedundancyDegraded
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'raftcluster lacks a voter or replicas: stop no other node'
+              runbook: docs/runbooks/RaftClusterRedundancyDegraded.md
+  - name: RaftClusterRedundancyDegraded stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_redundancy_degraded{job="raftcluster",instance="n1:8001"}'
+        values: '0x10 1x2 0x2 1x2 0x10'
+    alert_rule_test:
+      - eval_time: 19m
+        alertname: RaftClusterRedundancyDegraded
+        exp_alerts: []
   - name: RaftClusterCopyIncomplete fires
     interval: 1m
     input_series:

@@ -9,6 +9,7 @@ namespace RaftCluster.Cli;
 internal static class MemberCommand
 {
     private const int DefaultPriority = 100;
+    private const int MaxContactMs = 2000;
 
     private static readonly string[] _promotionModes = ["auto", "manual", "never"];
 
@@ -33,7 +34,7 @@ internal static class MemberCommand
                 terminal,
                 globals,
                 async (context, client) =>
-                    await ShowAsync(context, await client.Members.ListAsync(context.Cancellation))
+                    await ShowWithRedundancyAsync(context, client, await client.Members.ListAsync(context.Cancellation))
             )
         );
         return command;
@@ -206,7 +207,8 @@ internal static class MemberCommand
                     {
                         IsDead = context.Parsed.GetValue(dead),
                         MayBeAbsent = context.Parsed.GetValue(ifExists),
-                    }.RunAsync()
+                    }.RunAsync(),
+                showsRedundancy: true
             )
         );
         return command;
@@ -225,6 +227,10 @@ internal static class MemberCommand
             CustomParser = Durations.Parse,
             DefaultValueFactory = _ => TimeSpan.FromMinutes(10),
         };
+        var dead = new Option<bool>("--dead")
+        {
+            Description = "Removes the old member even if it does not respond. Rows that only it has are lost.",
+        };
         var ifExists = new Option<bool>("--if-exists")
         {
             Description = "Succeeds if the replacement is already complete.",
@@ -240,128 +246,39 @@ internal static class MemberCommand
             url,
             peer,
             within,
+            dead,
             ifExists,
         };
         command.SetAction(
             Change(
                 terminal,
                 globals,
-                async (context, client) =>
-                {
-                    var parsed = context.Parsed;
-                    var cancellation = context.Cancellation;
-                    var oldMember = parsed.GetRequiredValue(old);
-                    var replacement = parsed.GetRequiredValue(id);
-                    var listed = await client.Members.ListAsync(cancellation);
-                    var members = listed.Members;
-                    var newVotes = members.Any(member => member.Id == replacement && member.Role == "voter");
-                    if (parsed.GetValue(ifExists) && newVotes && members.All(member => member.Id != oldMember))
+                (context, client) =>
+                    new MemberReplacement(context, client, context.Parsed.GetRequiredValue(old))
                     {
-                        return listed;
-                    }
-
-                    if (ValidateReplacement(members, oldMember, replacement) is { } why)
-                    {
-                        throw new ArgumentException(why);
-                    }
-
-                    await client.Members.AddAsync(
-                        new NewMember(replacement, parsed.GetRequiredValue(url), parsed.GetRequiredValue(peer), "auto"),
-                        cancellation
-                    );
-                    await AwaitVoteAsync(context, client, replacement, parsed.GetValue(within));
-                    return await new MemberRemoval(context, client, oldMember).RunAsync();
-                }
+                        IsDead = context.Parsed.GetValue(dead),
+                        MayBeDone = context.Parsed.GetValue(ifExists),
+                    }.RunAsync(
+                        new NewMember(
+                            context.Parsed.GetRequiredValue(id),
+                            context.Parsed.GetRequiredValue(url),
+                            context.Parsed.GetRequiredValue(peer),
+                            "auto"
+                        ),
+                        context.Parsed.GetValue(within)
+                    ),
+                showsRedundancy: true
             )
         );
         return command;
-    }
-
-    /// <summary>
-    /// Returns why one member can't replace another; null if it can.
-    /// </summary>
-    private static string? ValidateReplacement(
-        IReadOnlyList<ListedMember> members,
-        string oldMember,
-        string replacement
-    )
-    {
-        var voters = members.Count(member => member.Role == "voter");
-        if (members.All(member => member.Id != oldMember))
-        {
-            return $"There is no member {oldMember}.";
-        }
-
-        if (oldMember == replacement)
-        {
-            return $"{oldMember} can't replace itself: give the new node another name. If only its disk was lost, "
-                + $"run 'raftctl member remove {oldMember}' and 'raftctl member add {oldMember}', then start it "
-                + "with an empty directory and --join.";
-        }
-
-        // The replacement votes already if an interrupted command is repeated: 3 voters have become 4, and go back
-        // to 3. But from 3 voters to 2, the user has probably named an ordinary member by mistake. The two cases
-        // differ in whether the removal costs fault tolerance: n voters tolerate (n - 1) / 2 failures.
-        var votesAlready = members.Any(member => member.Id == replacement && member.Role == "voter");
-        var losesFaultTolerance = (voters - 2) / 2 < (voters - 1) / 2;
-        if (votesAlready && losesFaultTolerance)
-        {
-            return $"{replacement} is already a voter, and can't be a replacement: specify a new node. 'raftctl "
-                + $"member remove {oldMember}' only removes {oldMember}.";
-        }
-
-        return null;
-    }
-
-    private static async Task AwaitVoteAsync(
-        CommandContext context,
-        RaftClusterClient client,
-        string id,
-        TimeSpan within
-    )
-    {
-        var time = context.Terminal.Time;
-        var started = time.GetTimestamp();
-        await context.Terminal.Error.WriteLineAsync(
-            $"{id} is a member now; waiting until it has caught up and votes, "
-                + $"{Durations.Short(within)} at most. If it does not run yet, "
-                + $"start it with --join {context.Nodes[0].GetLeftPart(UriPartial.Authority)}."
-        );
-        while (true)
-        {
-            var members = await client.Members.ListAsync(context.Cancellation);
-            var replacement = members.Members.FirstOrDefault(member => member.Id == id);
-            if (replacement is { Role: "voter" })
-            {
-                return;
-            }
-
-            // The node's own --promote is in effect if it joined first, or if the cluster's upgrade is not finished.
-            if (replacement is { Promote: "manual" or "never" })
-            {
-                _ = await client.Members.AlterAsync(id, new MemberChange { Promote = "auto" }, context.Cancellation);
-            }
-
-            if (time.GetElapsedTime(started) > within)
-            {
-                throw new RaftClusterException(
-                    $"{id} is a learner and did not catch up within {Durations.Short(within)}; nothing was "
-                        + "removed, and 'raftctl member list' shows its lag.",
-                    Outcome.NotApplied,
-                    endpoint: null,
-                    inner: null
-                );
-            }
-
-            await Task.Delay(TimeSpan.FromMilliseconds(500), time, context.Cancellation);
-        }
     }
 
     /// <summary>Builds the action of a command that changes the members and then shows them.</summary>
     private static Func<ParseResult, CancellationToken, Task<int>> Change(
         Terminal terminal,
         GlobalOptions globals,
-        Func<CommandContext, RaftClusterClient, Task<MembershipInfo>> change
+        Func<CommandContext, RaftClusterClient, Task<MembershipInfo>> change,
+        bool showsRedundancy = false
     ) =>
         CommandContext.ClientAction(
             terminal,
@@ -370,7 +287,14 @@ internal static class MemberCommand
             {
                 try
                 {
-                    return await ShowAsync(context, await change(context, client));
+                    var info = await change(context, client);
+                    return await (
+                        showsRedundancy ? ShowWithRedundancyAsync(context, client, info) : ShowAsync(context, info)
+                    );
+                }
+                catch (UnfinishedReplacementException unfinished)
+                {
+                    return unfinished.Failure.Report(context.Terminal, context.Json);
                 }
                 catch (OutcomeUnknownException unknown)
                 {
@@ -384,7 +308,36 @@ internal static class MemberCommand
             }
         );
 
-    private static async Task<int> ShowAsync(CommandContext context, MembershipInfo info)
+    /// <summary>A list without dead members does not mean that their rows have been copied to the others.</summary>
+    private static async Task<int> ShowWithRedundancyAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        MembershipInfo info
+    )
+    {
+        // Don't wait for an endpoint that the leader has not heard from. An unlisted one may be a load balancer.
+        var live = info
+            .Members.Where(member => member.LastContactMs < MaxContactMs)
+            .Select(member => member.Url)
+            .OfType<Uri>()
+            .ToList();
+        var silent = info.Members.Select(member => member.Url).OfType<Uri>().Except(live);
+        var nodes = context.Nodes.Except(silent).OrderBy(node => !live.Contains(node)).Union(live);
+        var redundancy = await RedundancyQuery.AskAsync(context, client, nodes);
+        var code = await ShowAsync(context, info, redundancy);
+        if (!context.Json)
+        {
+            await RedundancyQuery.WarnAsync(context, redundancy);
+        }
+
+        return code;
+    }
+
+    private static async Task<int> ShowAsync(
+        CommandContext context,
+        MembershipInfo info,
+        RedundancyInfo? redundancy = null
+    )
     {
         if (info.Warning is { } warning)
         {
@@ -395,7 +348,7 @@ internal static class MemberCommand
         {
             await context.Terminal.Out.WriteLineAsync(
                 JsonSerializer.Serialize(
-                    new MembersLine(info.Index, info.Committed, info.Members),
+                    new MembersLine(info.Index, info.Committed, info.Members, redundancy),
                     CliJson.Readable.MembersLine
                 )
             );
@@ -487,4 +440,9 @@ internal static class MemberCommand
     }
 }
 
-internal sealed record MembersLine(long Index, bool Committed, IReadOnlyList<ListedMember> Members);
+internal sealed record MembersLine(
+    long Index,
+    bool Committed,
+    IReadOnlyList<ListedMember> Members,
+    RedundancyInfo? Redundancy
+);

@@ -3,12 +3,13 @@ using System.Text.Json;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl node</c>: drains a node for maintenance, and undrains it.</summary>
+/// <summary><c>raftctl node</c>: checks that a node can be stopped, drains it, and undrains it.</summary>
 internal static class NodeCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new("node", "Prepares a node for maintenance.")
         {
+            CanStopCommand.Create(terminal, globals),
             CreateSubcommand(
                 terminal,
                 globals,

@@ -32,7 +32,8 @@ internal static class StatusCommand
                     var status = StatusReport.Of(
                         await ViewsAsync(client, context.Nodes, context.QueryTimeout, context.Cancellation)
                     );
-                    return await ShowAsync(context, status, disk);
+                    var redundancy = await RedundancyQuery.AskAsync(context, client, status.Views);
+                    return await ShowAsync(context, status with { Redundancy = redundancy }, disk);
                 }
             )
         );
@@ -206,7 +207,14 @@ internal static class StatusCommand
             }
         }
 
-        foreach (var status in report.Views.Select(view => view.Status).Where(status => status?.IncompleteCopies > 0))
+        if (!context.Json)
+        {
+            await RedundancyQuery.WarnAsync(context, report.Redundancy);
+        }
+
+        // Nodes of earlier releases report only this part of the redundancy, and --json has always warned of it.
+        var statuses = report.Views.Select(view => view.Status).Where(_ => report.Redundancy is null || context.Json);
+        foreach (var status in statuses.Where(status => status?.IncompleteCopies > 0))
         {
             await context.Terminal.Error.WriteLineAsync(
                 $"raftctl: {status!.Node}'s replica of {status.IncompleteCopies} of the leaderless tables is "

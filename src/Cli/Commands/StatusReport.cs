@@ -137,6 +137,9 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
     /// <summary>The newest state version that a cluster can reach while a voter is down.</summary>
     internal const int LastRaisedWithoutAll = 8;
 
+    /// <summary>Which members may be stopped; null if the nodes are of earlier releases.</summary>
+    internal RedundancyInfo? Redundancy { get; init; }
+
     internal static StatusReport Of(ImmutableArray<NodeView> views)
     {
         // Nodes at the same revision must have the same state hash.
@@ -269,6 +272,7 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
                     view.Status?.DiskProblem,
                     view.IsReplica ? true : null
                 )),
-            ]
+            ],
+            Redundancy
         );
 }

@@ -4,6 +4,11 @@ namespace RaftCluster.Cli;
 
 internal static class ClusterChecks
 {
+    /// <summary>Comes before any advice to recover, which may lose writes.</summary>
+    private const string MountFirst =
+        "If nodes have started without their volumes, stop them, mount the volumes and start them again: "
+        + "that brings their data back. ";
+
     internal static IEnumerable<Finding> Of(IReadOnlyList<ExaminedNode> nodes) =>
         [
             .. NodesWithoutStatus(nodes),
@@ -167,7 +172,8 @@ internal static class ClusterChecks
                 check,
                 Node: null,
                 $"{message}: some are being rebuilt",
-                "Start the nodes that are down, and do not delete any files. If all are running and "
+                MountFirst
+                    + "Start the nodes that are down, and do not delete any files. If all are running and "
                     + "there is still no leader, stop them and run 'raftctl recover' on all their data "
                     + "directories: it also uses their quarantined data."
             ),
@@ -177,7 +183,8 @@ internal static class ClusterChecks
                 check,
                 Node: null,
                 $"{message}: {empty} have empty data directories and can't vote",
-                "Start them on their old disks. If those are lost, stop the empty nodes first, and "
+                MountFirst
+                    + "If their old disks are lost, stop the empty nodes first, and "
                     + "then run 'raftctl recover' on the remaining data directories."
             ),
             (< 0, _) => new Finding(
@@ -330,7 +337,8 @@ internal static class ClusterChecks
                 "replicas",
                 Node: null,
                 $"the cluster's older data is still on {names}: a majority restarted with empty data directories",
-                "To keep the older data, stop all nodes and run 'raftctl recover' on the data "
+                MountFirst
+                    + "Otherwise, to keep the older data, stop all nodes and run 'raftctl recover' on the data "
                     + $"directories of {names}, and of surviving nodes that are down: it chooses the most "
                     + "complete one. To keep the newer data, empty those directories."
             );

@@ -89,18 +89,34 @@ internal static class DoctorCommand
         var subscriptions = views.Any(static view => view.Status?.Role == "leader")
             ? await SubscriptionChecks.RunAsync(client, timeLimit, context.Cancellation)
             : [];
-        return (nodes, new Examination([.. Examine(nodes, incarnation).Findings, .. sites, .. subscriptions]));
+        var redundancy = await RedundancyQuery.AskAsync(context, client, views);
+        if (
+            redundancy is null
+            && await RedundancyQuery.ReadPlacementsAsync(context, client, ExaminedNode.LeaderOf(nodes))
+                is [_, ..] problems
+        )
+        {
+            redundancy = new RedundancyInfo(Redundant: false, Degraded: true, problems, Members: []);
+        }
+
+        var findings = Examine(nodes, incarnation, redundancy).Findings;
+        return (nodes, new Examination([.. findings, .. sites, .. subscriptions]));
 
         Task<ExaminedNode> QueryAsync(NodeView view) =>
             ExaminedNode.QueryAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation);
     }
 
-    internal static Examination Examine(IReadOnlyList<ExaminedNode> nodes, string? incarnation = null)
+    internal static Examination Examine(
+        IReadOnlyList<ExaminedNode> nodes,
+        string? incarnation = null,
+        RedundancyInfo? redundancy = null
+    )
     {
         var report = StatusReport.Of([.. nodes.Select(node => node.View)]);
         Finding[] findings =
         [
             .. ClusterChecks.Of(nodes),
+            .. RedundancyChecks.Of(nodes, redundancy),
             .. ClusterChecks.Incarnation(nodes, incarnation),
             .. nodes.SelectMany(node => NodeChecks.Of(node, report.LagOf(node.View))),
         ];

@@ -142,7 +142,7 @@ internal static class Examples
         ["placement pause"] = ["raftctl placement pause"],
         ["placement resume"] = ["raftctl placement resume"],
         ["member remove"] = ["raftctl member remove n3"],
-        ["member replace"] = ["raftctl member replace n2 n6 http://10.0.0.6:8001 10.0.0.6:7001"],
+        ["member replace"] = ["raftctl member replace n2 n6 http://10.0.0.6:8001 10.0.0.6:7001 --dead"],
         ["subscription"] = ["raftctl subscription list"],
         ["subscription create"] =
         [
@@ -245,6 +245,7 @@ internal static class Examples
         ["upgrade"] = ["raftctl upgrade finish"],
         ["upgrade finish"] = ["raftctl upgrade finish"],
         ["node"] = ["raftctl node drain n2"],
+        ["node can-stop"] = ["raftctl node can-stop n2"],
         ["node drain"] = ["raftctl node drain n2"],
         ["node undrain"] = ["raftctl node undrain n2"],
         ["exit-codes"] = ["raftctl exit-codes"],

@@ -154,7 +154,12 @@ internal sealed record EtcdLine(
 
 internal sealed record TokenLine(string Name, string Token);
 
-internal sealed record StatusLine(string? Leader, bool ReplicasDiffer, IReadOnlyList<NodeLine> Nodes);
+internal sealed record StatusLine(
+    string? Leader,
+    bool ReplicasDiffer,
+    IReadOnlyList<NodeLine> Nodes,
+    RedundancyInfo? Redundancy = null
+);
 
 internal sealed record NodeLine(
     string? Id,
@@ -259,6 +264,7 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 [JsonSerializable(typeof(BundleLine))]
 [JsonSerializable(typeof(NodeReport))]
 [JsonSerializable(typeof(MembersLine))]
+[JsonSerializable(typeof(StoppableMember))]
 [JsonSerializable(typeof(ExitCodeLine[]))]
 internal sealed partial class CliJson : JsonSerializerContext
 {

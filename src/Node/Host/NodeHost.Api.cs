@@ -173,7 +173,7 @@ internal sealed partial class NodeHost
             new FailuresCollector(api.Failures),
             // The cluster's clock would hide that this machine's is wrong.
             new ClockCollector(TimeProvider.System),
-            new MemberCollector(options, api.Consensus, api.SessionHistory),
+            new MemberCollector(options, api.Consensus, api.SessionHistory, api.Redundancy.IsDegradedAsync),
             new ServingCollector(options, api.Health, api.Freshness, api.Feeds)
         );
         if (api.Space is { } space)

@@ -45,6 +45,10 @@ internal sealed class HttpServices : NodeServices
     /// <summary>Queries all members for their views of the cluster.</summary>
     public MemberSurvey Survey { get; } = new();
 
+    /// <summary>Finds out which members may be stopped. The host creates it, by adding its metric.</summary>
+    public RedundancySurvey Redundancy =>
+        field ??= new(this, (member, cancellation) => ClusterSurvey.FetchAsync(this, member, cancellation));
+
     /// <summary>Metrics are collected for one request at a time, shared fairly between tokens.</summary>
     public FairQueue<string> ScrapeQueue { get; } = new(capacity: 1);
 

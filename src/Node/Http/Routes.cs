@@ -255,6 +255,12 @@ internal static partial class Routes
             RightToRead = Permissions.SeeCluster,
             Capability = Capability.Monitor,
         },
+        new(ClusterRedundancy.Path, Get(ClusterRedundancy.RespondAsync, ClusterRedundancy.Describe))
+        {
+            AdmitsReplicas = true,
+            RightToRead = Permissions.SeeCluster,
+            Capability = Capability.Monitor,
+        },
         new(
             "/v1/members",
             Get(ChangeMembers.ListAsync, MemberSpec.List),

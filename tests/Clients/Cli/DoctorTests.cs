@@ -168,6 +168,38 @@ public sealed class DoctorTests
         }
     }
 
+    [Theory]
+    [InlineData("most wiped", "quorum", null)]
+    [InlineData("most wiped", "quorum", "its data directory was empty")]
+    [InlineData("began anew", "replicas", null)]
+    public void Majority_on_empty_volumes_is_told_to_mount_them_first(string ill, string check, string? rebuilding)
+    {
+        var empty = Patient("n3", ill);
+        empty = empty with { View = empty.View with { Status = empty.View.Status! with { Rebuilding = rebuilding } } };
+
+        var findings = DoctorCommand.Examine([Patient("n1", ill), Patient("n2", ill), empty]).Findings;
+
+        Assert.Matches("mount the volumes.*raftctl recover", findings.Single(finding => finding.Check == check).Do);
+    }
+
+    [Theory]
+    [InlineData("a", "a", "b", 1)]
+    [InlineData("a", "b", "c", 0)]
+    [InlineData("a", "a", "a", 0)]
+    public void Zone_with_a_majority_is_a_warning_if_there_are_several(string n1, string n2, string n3, int exitCode)
+    {
+        Assert.Equal(exitCode, DoctorCommand.Examine([In("n1", n1), In("n2", n2), In("n3", n3)]).ExitCode);
+
+        static ExaminedNode In(string id, string zone)
+        {
+            var node = Patient(id, "");
+            return node with
+            {
+                Report = node.Report! with { Options = new Dictionary<string, string> { ["zone"] = zone } },
+            };
+        }
+    }
+
     [Fact]
     public void Round_trips_of_a_former_leader_are_not_judged()
     {

@@ -32,6 +32,7 @@ public sealed partial class AccessTests : IDisposable
                 "GET /metrics",
                 "GET /v1/cluster",
                 "GET /v1/cluster/nodes",
+                "GET /v1/cluster/redundancy",
                 "GET /v1/members",
                 "GET /v1/node",
                 "GET /v1/node/log",

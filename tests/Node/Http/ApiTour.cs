@@ -119,6 +119,7 @@ internal static class ApiTour
         200 GET /v1/tables/p/holders/q
         200 GET /v1/tables/p/copies
         200 PUT /v1/placement {"paused":false}
+        200 GET /v1/cluster/redundancy
         200 GET /v1/node
         200 POST /v1/placement/rows ROW
         200 PATCH /v1/members/n1 {"zone":"a","weight":50}

@@ -28,6 +28,7 @@ public sealed partial class EveryEndpointInputTests
         ["path id /v1/members/{id}"] = ["", "%ff", "a%20b", "a/b", new string('m', 65)],
         ["path device"] = ["", "%ff", "token/ada", new string('g', 64)],
         ["path name"] = ["", "%ff", "a%zz", _long],
+        ["query redundant"] = ["maybe"],
         ["query speed"] = ["maybe"],
         ["query prefix"] = ["%ff", _long],
         ["query start"] = ["%ff", _long],

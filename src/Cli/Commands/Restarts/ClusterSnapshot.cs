@@ -44,6 +44,9 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
     /// <summary>The read replicas, which are not among the members here. Nothing depends on them.</summary>
     internal ImmutableArray<string> Replicas { get; private init; } = [];
 
+    /// <summary>Empty until <see cref="WithRedundancyAsync"/> has fetched them.</summary>
+    private IReadOnlyList<RedundancyIssue> Problems { get; init; } = [];
+
     private int Voters => Members.Count(member => member.IsVoter);
 
     internal static async Task<ClusterSnapshot> TakeAsync(CommandContext context, RaftClusterClient client)
@@ -63,8 +66,43 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
 
     internal MemberSnapshot? Find(string id) => Members.FirstOrDefault(member => member.Id == id);
 
-    /// <summary>Why a node must not be stopped now; null when it may be.</summary>
+    /// <summary>Adds what the nodes say of the cluster's redundancy.</summary>
+    internal async Task<ClusterSnapshot> WithRedundancyAsync(CommandContext context, RaftClusterClient client) =>
+        this with
+        {
+            Problems =
+                (await RedundancyQuery.AskAsync(context, client, Members.Select(member => member.Node.View)))?.Problems
+                ?? await RedundancyQuery.ReadPlacementsAsync(context, client, Members[0].Leader),
+        };
+
+    /// <summary>Why a node must not be restarted now; null when it may be.</summary>
     internal string? WhyNotRestartable(string id)
+    {
+        if (Members.FirstOrDefault(member => member.Status is { Drained: true }) is { } drained)
+        {
+            return $"{drained.Id} is drained, and could not become the leader: run 'raftctl node undrain "
+                + $"{drained.Id}' when its maintenance has ended";
+        }
+
+        return Find(id)?.Node.Report?.Certificate?.FilesProblem is { } problem
+            ? $"it would fail to rejoin with its current TLS files: {problem}"
+            : WhyNotSpared(id) ?? Find(id)?.Trouble ?? UnfinishedRepair(id);
+    }
+
+    /// <summary>
+    /// The problem of the redundancy that a restart waits for; null for none. A restart keeps the node's rows, and must
+    /// be possible with any table's n. The members and their links are examined directly, because during a change of
+    /// their tokens or certificates they may be unable to query each other.
+    /// </summary>
+    internal string? UnfinishedRepair(string id) =>
+        Problems
+            .FirstOrDefault(problem =>
+                problem.Node != id && problem.Code is "repairing" or "replacing" or "replica-incomplete" or "unknown"
+            )
+            ?.Detail;
+
+    /// <summary>Why the other members can't do without a node, by direct examination; null if they can.</summary>
+    internal string? WhyNotSpared(string id)
     {
         var left = Voters - (Find(id) is { IsVoter: true } ? 1 : 0);
         var needed = (Voters / 2) + 1;
@@ -79,17 +117,6 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
                 + $"and without {id} only {left} would be left";
         }
 
-        if (Members.FirstOrDefault(member => member.Status is { Drained: true }) is { } drained)
-        {
-            return $"{drained.Id} is drained, and could not become the leader: run 'raftctl node undrain "
-                + $"{drained.Id}' when its maintenance has ended";
-        }
-
-        if (Find(id)?.Node.Report?.Certificate?.FilesProblem is { } problem)
-        {
-            return $"it would fail to rejoin with its current TLS files: {problem}";
-        }
-
         // The links of the node itself don't matter while it is stopped, and its restart may be what repairs them.
         var remaining = Members.Where(member => member.IsVoter && member.Id != id).Select(member => member.Node);
         var brokenLinks =
@@ -97,6 +124,7 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
             from peer in node.BrokenLinks(remaining)
             select $"{node.Name} can't connect to {peer.Id}: {peer.LinkFailure}";
         return Members
+            .Where(member => member.Id != id)
             .Select(member => member.Trouble)
             .Concat(brokenLinks)
             .FirstOrDefault(trouble => trouble is not null);

@@ -54,7 +54,7 @@ internal sealed class MemberSurvey
             await Task.WhenAll(node.Consensus.Status.Members.Select(member => QueryAsync(node, member, fetch)))
         );
 
-    private static async Task<MemberReply> QueryAsync(NodeServices node, MemberStatus status, ViewSource fetch)
+    public static async Task<MemberReply> QueryAsync(NodeServices node, MemberStatus status, ViewSource fetch)
     {
         var member = status.Member;
         var started = node.Time.GetTimestamp();

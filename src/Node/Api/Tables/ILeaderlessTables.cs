@@ -1,6 +1,7 @@
 using RaftCluster.Node.Core.Membership;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions;
 
@@ -34,6 +35,14 @@ internal interface ILeaderlessTables
 
     /// <summary>Adds a member's zone and weight.</summary>
     MemberBody WithPlacement(MemberBody member);
+
+    /// <summary>The zone that the placement settings give a member; null for none.</summary>
+    string? ZoneOf(string member);
+
+    /// <summary>The id of a member's replica, as the leader has last recorded it; 0 if it has not.</summary>
+    ulong RecordedDiskOf(string member);
+
+    IReadOnlyList<ShardedTableFacts> ShardedTables();
 
     /// <summary>Reads all rows from a majority of the replicas, until a page fails the check.</summary>
     /// <param name="check">Gets the values of a page, and returns an error or null.</param>

@@ -3,7 +3,7 @@
 import { siteFindings, subscriptionFindings } from './deliveries.js';
 import { bytes, duration, entries, number } from './format.js';
 import { reportFindings, withOlderHistory } from './reports.js';
-import { quoted } from './shell.js';
+import { quoted, raftctl } from './shell.js';
 
 /** So many entries take about a second to catch up. */
 const BEHIND = 10_000;
@@ -35,6 +35,7 @@ export function findings(state) {
     nodes.filter(node => node.view || !node.replica)
       .forEach(node => (node.view ? working(node.replica ? warn : add, node, leader) : away(add, node)));
   }
+  redundancy(add, state.redundancy?.problems ?? []);
   reportFindings(add, state.reports, state);
   if (state.sites) {
     siteFindings(add, state.sites);
@@ -74,6 +75,26 @@ function majority(add, nodes, leader, asked) {
   }
 }
 
+/** The problems of the redundancy that no other finding shows, with the levels of `raftctl doctor`. */
+const REDUNDANCY_LEVELS = {
+  repairing: 'critical',
+  replacing: 'warning',
+  'replica-incomplete': 'warning',
+  'under-replicated': 'warning',
+};
+
+function redundancy(add, problems) {
+  for (const { code, detail, node, table } of problems.filter(problem => REDUNDANCY_LEVELS[problem.code])) {
+    add(
+      REDUNDANCY_LEVELS[code],
+      `${code}-${node ?? table}`,
+      `Redundancy is reduced: ${detail}.`,
+      'Stop no other node, and replace no other disk, until this is over.',
+      table ? raftctl('table placement', table) : 'raftctl doctor',
+    );
+  }
+}
+
 /** The advice for replicas that differ would destroy an older history. */
 function histories(add, nodes, reports) {
   const older = withOlderHistory(reports).map(node => node.id).join(', ');
@@ -83,7 +104,8 @@ function histories(add, nodes, reports) {
       'Leave the older cluster running, and stop the node that has started the newer one.', 'raftctl doctor');
   } else if (older) {
     add('critical', 'history', `Data from an older incarnation of the cluster is on ${older}: a majority restarted with empty data directories.`,
-      'To keep the older data, stop all nodes and recover from the data directories that have it. To keep the newer data, empty them.',
+      'If nodes have started without their volumes, mount those first. ' +
+        'Otherwise, to keep the older data, stop all nodes and recover from the data directories that have it. To keep the newer data, empty them.',
       'raftctl doctor');
   } else {
     copies(add, nodes);
@@ -122,10 +144,6 @@ function working(add, node, leader) {
   if (view.rebuilding) {
     add('warning', `rebuilding-${id}`, `Lost or corrupt data: ${id} is being rebuilt from the others: ${view.rebuilding}`,
       'Wait for the rebuild, during which the node does not vote. Then check its disk.', `raftctl log verify --data ${view.disk?.folder ? quoted(view.disk.folder) : 'FOLDER'}`);
-  }
-  if (view.incompleteCopies > 0) {
-    add('warning', `filling-${id}`, `Incomplete replica: ${id} has yet to copy rows from other nodes for ${view.incompleteCopies} of the leaderless tables.`,
-      'Wait until it is done, and replace no other disk before that.', 'raftctl table copies <table>');
   }
   if (view.disk?.low) {
     add('critical', `disk-${id}`,

@@ -50,6 +50,7 @@ export function actsOf(node, leader, member) {
           : `${id} does not lead, and will not until draining is ended.`,
         'It keeps its replica and counts for the quorum. Its readiness check fails, ' +
           'so that load balancers send it no requests.',
+        ...stopWarning(id),
       ],
       does: () => post('POST', '/v1/cluster/drain', { node: id }),
       done: `${id} is drained.`,
@@ -144,6 +145,12 @@ function removal(node) {
     does: () => post('DELETE', `/v1/members/${encodeURIComponent(id)}`),
     done: `${id} is removed.`,
   };
+}
+
+/** A drain usually comes before a stop. */
+function stopWarning(id) {
+  const reason = state.redundancy?.members.find(member => member.id === id)?.reason;
+  return reason ? [`Don’t stop ${id} now: ${reason.detail}.`] : [];
 }
 
 /** What is left of the quorum when a voter is not one any more. */

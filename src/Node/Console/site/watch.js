@@ -24,6 +24,7 @@ export const state = {
   reports: [],
   sites: null,
   subscriptions: null,
+  redundancy: null,
 };
 
 const listeners = new Set();
@@ -69,12 +70,14 @@ export async function look() {
 
 /** Asks for the rest of what `raftctl doctor` looks at. What can't be had gives no finding, as there. */
 async function lookAtDetails() {
-  const [survey, sites, subscriptions] = await Promise.all([
+  const [survey, sites, subscriptions, redundancy] = await Promise.all([
     detail('/v1/cluster/nodes?reports=true'),
     state.leader && detail('/v1/sites?wait=2s'),
     state.leader && detail('/v1/subscriptions?wait=2s'),
+    detail('/v1/cluster/redundancy'),
   ]);
-  Object.assign(state, { reports: survey?.nodes.filter(node => node.report) ?? [], sites, subscriptions });
+  const reports = survey?.nodes.filter(node => node.report) ?? [];
+  Object.assign(state, { reports, sites, subscriptions, redundancy });
   listeners.forEach(listener => listener(state));
 }
 

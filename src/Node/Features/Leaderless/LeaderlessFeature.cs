@@ -1,3 +1,4 @@
+using System.Globalization;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Operations.Metrics;
@@ -56,6 +57,13 @@ internal sealed class LeaderlessFeature(LeaderlessNode? replicas) : IFeature
         cluster with
         {
             IncompleteCopies = replicas?.IncompleteTables ?? 0,
+            Copy = replicas?.Local.Current is { } replica
+                ? new(
+                    replica.Origin.ToString("x16", CultureInfo.InvariantCulture),
+                    ReplicaFacts.CountUnfilled(replicas, replica.Tables),
+                    ReplicaFacts.HasUndeliveredRows(replicas)
+                )
+                : null,
         };
 
     public NodeBody Describe(NodeBody node) =>

@@ -55,7 +55,24 @@ internal sealed record ClusterBody(
         string? DiskProblem,
     ClusterMemberBody[] Members,
     BackupBody? Backup,
-    LoadBody Load
+    LoadBody Load,
+    [Described("Present while the node is shutting down.")] bool? Stopping,
+    [Described("The node's option --zone; absent if it is not set.")] string? Zone,
+    [Described("The members whose peer port this node can't connect to; absent if there are none.")]
+        string[]? BrokenLinks,
+    CopyStateBody? Copy
+);
+
+[Described("The state of this node's replica of the leaderless tables; absent until it has one.", Name = "CopyState")]
+internal sealed record CopyStateBody(
+    [Described("The replica's id, which changes when it may have lost rows.", HexDigits = 16)] string Disk,
+    [Described(
+        "The unsharded tables that it has not been filled with since it lost rows or was a learner.",
+        Minimum = 0
+    )]
+        int Unfilled,
+    [Described("Whether it may have the only copy of a write, which it has yet to send to other replicas.")]
+        bool Undelivered
 );
 
 /// <summary>

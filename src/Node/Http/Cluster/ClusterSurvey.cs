@@ -37,7 +37,7 @@ internal static class ClusterSurvey
         await call.EndAsync(JsonSerializer.SerializeToUtf8Bytes(body, ResponseJson.Default.ClusterNodesBody));
     }
 
-    private static ValueTask<byte[]> FetchAsync(HttpServices api, Member member, CancellationToken cancellation) =>
+    public static ValueTask<byte[]> FetchAsync(HttpServices api, Member member, CancellationToken cancellation) =>
         member.Id == api.Options.Node
             ? ClusterView.ReadAsync(api, cancellation)
             : api.Forwarder.QueryAsync(member, "/v1/cluster", cancellation);

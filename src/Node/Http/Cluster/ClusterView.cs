@@ -38,6 +38,10 @@ internal static class ClusterView
         var applied = api.Store.Applied;
         var status = api.Consensus.Status;
         var load = api.Diagnosis.Load;
+        string[] brokenLinks =
+        [
+            .. status.Members.Where(one => one.LinkFailure is not null).Select(one => one.Member.Id),
+        ];
         var body = new ClusterBody(
             IdOf(api),
             api.Options.Cluster,
@@ -75,7 +79,11 @@ internal static class ClusterView
                 LatencyBody.Of(load.Writes.Read()),
                 load.Failed,
                 LatencyBody.Of(api.Diagnosis.Syncs.Read())
-            )
+            ),
+            Stopping: api.Health.IsStopping ? true : null,
+            api.Options.Zone,
+            BrokenLinks: brokenLinks is [] ? null : brokenLinks,
+            Copy: null
         );
         body = api.Features.Aggregate(body, static (cluster, feature) => feature.Describe(cluster));
         return JsonSerializer.SerializeToUtf8Bytes(body, ResponseJson.Default.ClusterBody);

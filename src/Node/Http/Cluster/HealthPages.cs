@@ -10,6 +10,7 @@ internal static class HealthPages
     public const string Sites = "sites";
 
     private const string Leaderless = "leaderless";
+    private const string Redundant = "redundant";
     private const string Speed = "speed";
     private const string Strict = "strict";
 
@@ -26,7 +27,9 @@ internal static class HealthPages
         var ofSites = call.Query.TakeFlag(Sites, out var withSites);
         var ofSpeed = call.Query.TakeFlag(Speed, out var withSpeed);
         var ofStrict = call.Query.TakeFlag(Strict, out var isStrict);
-        if ((call.Query.TakeFlag(Leaderless, out var leaderless) ?? ofSites ?? ofSpeed ?? ofStrict) is { } problem)
+        var ofRedundant = call.Query.TakeFlag(Redundant, out var withRedundancy);
+        var ofLeaderless = call.Query.TakeFlag(Leaderless, out var leaderless);
+        if ((ofLeaderless ?? ofSites ?? ofSpeed ?? ofStrict ?? ofRedundant) is { } problem)
         {
             return call.RejectAsync(problem);
         }
@@ -62,6 +65,11 @@ internal static class HealthPages
                     checks = [.. checks, new(Speed, call.Api.Consensus.IsSlow ? Why : null)];
                 }
 
+                if (withRedundancy && !excluded.Contains(Redundant))
+                {
+                    checks = [.. checks, new(Redundant, await ClusterRedundancy.WhyNotAsync(call))];
+                }
+
                 return withSites
                     ?
                     [
@@ -71,6 +79,7 @@ internal static class HealthPages
                     : checks;
             },
             Leaderless,
+            Redundant,
             Sites,
             Speed,
             Strict

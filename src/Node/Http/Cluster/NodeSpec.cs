@@ -91,6 +91,14 @@ internal static class NodeSpec
                 {
                     MayBeEmpty = true,
                 },
+                InQuery(
+                    "redundant",
+                    Bool,
+                    "Also checks that all voters and replicas are complete, so that any one node may be stopped."
+                ) with
+                {
+                    MayBeEmpty = true,
+                },
             ],
             Responses =
             [

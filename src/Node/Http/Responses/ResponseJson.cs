@@ -23,6 +23,7 @@ namespace RaftCluster.Node.Http;
 [JsonSerializable(typeof(IndexVerifiedBody))]
 [JsonSerializable(typeof(ClusterBody))]
 [JsonSerializable(typeof(ClusterNodesBody))]
+[JsonSerializable(typeof(RedundancyBody))]
 [JsonSerializable(typeof(LeadershipBody))]
 [JsonSerializable(typeof(DrainedBody))]
 [JsonSerializable(typeof(NodeBody))]

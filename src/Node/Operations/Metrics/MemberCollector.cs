@@ -4,9 +4,13 @@ using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Operations.Metrics;
 
-/// <summary>Reports what alerts compare between the members: links, options and the cluster's identity.</summary>
-internal sealed class MemberCollector(NodeOptions options, IClusterStatus consensus, SessionHistory history)
-    : ICollector
+/// <summary>Reports what alerts need to know of the members: links, redundancy, options and their identity.</summary>
+internal sealed class MemberCollector(
+    NodeOptions options,
+    IClusterStatus consensus,
+    SessionHistory history,
+    Func<CancellationToken, ValueTask<bool?>> isDegraded
+) : ICollector
 {
     private static readonly SeriesList _all = [];
 
@@ -15,6 +19,10 @@ internal sealed class MemberCollector(NodeOptions options, IClusterStatus consen
         "1 unless this voter fails to connect to the peer port of another voter.",
         Series.Members - 1,
         "peer"
+    );
+    private static readonly SeriesDefinition _degraded = _all.Gauge(
+        "raftcluster_redundancy_degraded",
+        "1 while a voter or a replica is missing or incomplete, or a replacement is unfinished; leader only."
     );
     private static readonly SeriesDefinition _authentication = _all.Gauge(
         "raftcluster_authentication_level",
@@ -35,7 +43,7 @@ internal sealed class MemberCollector(NodeOptions options, IClusterStatus consen
 
     public static IEnumerable<SeriesDefinition> All => _all;
 
-    public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
+    public async ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         var status = consensus.Status;
         foreach (var other in status.Members)
@@ -54,6 +62,9 @@ internal sealed class MemberCollector(NodeOptions options, IClusterStatus consen
             writer.Set(_incarnation, 1, incarnation);
         }
 
-        return default;
+        if (await isDegraded(cancellation) is { } degraded)
+        {
+            writer.Set(_degraded, degraded);
+        }
     }
 }

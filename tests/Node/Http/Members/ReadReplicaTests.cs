@@ -115,6 +115,11 @@ public sealed class ReadReplicaTests
         await using var replica = new HostedNode(faults: null, members[1], options);
         await replica.DoAsync("PUT /v1/kv/k v", $"Authorization: Bearer {await CreateAsync("write")}");
 
+        await replica.UntilAsync(
+            "GET /readyz?redundant",
+            answer => answer.Text.Contains("three voters", StringComparison.Ordinal)
+        );
+
         string[] forbidden =
         [
             "GET /v1/kv/k",

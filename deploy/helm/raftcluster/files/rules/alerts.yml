@@ -43,6 +43,14 @@ groups:
         annotations:
           summary: '{{ $labels.job }} will lose its quorum if one more voter fails'
           runbook: docs/runbooks/RaftClusterQuorumAtRisk.md
+      - alert: RaftClusterRedundancyDegraded
+        expr: 'raftcluster_redundancy_degraded == 1'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }} lacks a voter or replicas: stop no other node'
+          runbook: docs/runbooks/RaftClusterRedundancyDegraded.md
       - alert: RaftClusterLinkDown
         expr: 'raftcluster_peer_link_up == 0 and on (job, peer) label_replace(raftcluster_node_info, "peer", "$1", "node", "(.*)")'
         for: 1m

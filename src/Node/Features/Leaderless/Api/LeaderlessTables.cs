@@ -2,6 +2,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Membership;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions;
 
@@ -35,6 +36,12 @@ internal sealed class LeaderlessTables(LeaderlessNode node) : ILeaderlessTables
         var placement = node.Placement.Settings.Of(member.Id);
         return member with { Zone = placement.Zone, Weight = placement.Weight };
     }
+
+    public string? ZoneOf(string member) => node.ZoneOf(member);
+
+    public ulong RecordedDiskOf(string member) => ReplicaFacts.RecordedDiskOf(node, member);
+
+    public IReadOnlyList<ShardedTableFacts> ShardedTables() => ReplicaFacts.ShardedTables(node);
 
     public async ValueTask<Problem?> CheckRowsAsync(
         Table table,

@@ -1,0 +1,65 @@
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>The doctor's checks of what the cluster can survive: the loss of a node, and of a zone.</summary>
+internal static class RedundancyChecks
+{
+    private const string Check = "redundancy";
+    private const string Wait = "Stop no other node until 'raftctl node can-stop' allows it.";
+
+    /// <summary>The verdict is null if the nodes are of earlier releases.</summary>
+    internal static IEnumerable<Finding> Of(IReadOnlyList<ExaminedNode> nodes, RedundancyInfo? info) =>
+        [
+            .. info is { Redundant: true }
+                ? [new Finding(Severity.Good, Check, Node: null, "any one node can be stopped")]
+                : (info?.Problems ?? []).Select(problem => FindingOf(problem, nodes)).OfType<Finding>(),
+            .. Zones(nodes, info),
+        ];
+
+    private static Finding? FindingOf(RedundancyIssue problem, IReadOnlyList<ExaminedNode> nodes)
+    {
+        var placement = $"See 'raftctl table placement {problem.Table}'.";
+        return problem.Code switch
+        {
+            // Other checks report these, with their causes.
+            "member-unavailable" or "link-down" or "too-few-voters" => null,
+            "replica-incomplete"
+                when nodes.Any(node => node.Name == problem.Node && node.Report?.Copies?.Incomplete > 0) => null,
+            "repairing" => new(Severity.Critical, Check, Node: null, problem.Detail, $"{Wait} {placement}"),
+            "under-replicated" => new(Severity.Warning, Check, Node: null, problem.Detail, $"{Wait} {placement}"),
+            "replacing" or "replica-incomplete" => new(Severity.Warning, Check, problem.Node, problem.Detail, Wait),
+            _ => new(Severity.Note, Check, problem.Node, problem.Detail),
+        };
+    }
+
+    /// <summary>Reports a zone without which the voters have no quorum, if the members are in several zones.</summary>
+    private static IEnumerable<Finding> Zones(IReadOnlyList<ExaminedNode> nodes, RedundancyInfo? info)
+    {
+        var status = (ExaminedNode.LeaderOf(nodes) ?? nodes.FirstOrDefault(node => node.View.Status is not null))
+            ?.View
+            .Status;
+        var members = (status?.Members ?? []).Where(member => !member.Replica).ToList();
+        var voters = members.FindAll(member => member.Role == "voter");
+        if (members.Select(ZoneOf).OfType<string>().Distinct().Count() < 2)
+        {
+            return [];
+        }
+
+        return from zone in voters.GroupBy(ZoneOf, voter => voter.Id)
+            let count = zone.Count()
+            where zone.Key is not null && count > 1 && 2 * count >= voters.Count
+            select new Finding(
+                2 * count > voters.Count ? Severity.Warning : Severity.Note,
+                "zones",
+                Node: null,
+                $"the zone {zone.Key} has {count} of the {voters.Count} voters ({string.Join(", ", zone)}): "
+                    + "the cluster loses its quorum if that zone fails",
+                "Spread the voters over three zones, with 'raftctl member promote' and 'raftctl member demote'."
+            );
+
+        string? ZoneOf(MemberInfo member) =>
+            info?.Members.FirstOrDefault(one => one.Id == member.Id)?.Zone
+            ?? nodes.FirstOrDefault(node => node.Name == member.Id)?.Report?.Options.GetValueOrDefault("zone");
+    }
+}
