@@ -113,6 +113,12 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
         path switch
         {
             "doctor" => ["0  no action is needed", "1  warnings", "2  critical findings, or a wrong command line"],
+            "node can-stop" =>
+            [
+                "0  the node can be stopped             3  it can't, or that is not known",
+                "1  no such member                      4  no node reached",
+                "2  wrong command line                  6  the token was rejected",
+            ],
             "backup list" or "backup verify" or "backup restore" =>
             [
                 "0  done, or valid                      5  the disk or the bucket fails",
