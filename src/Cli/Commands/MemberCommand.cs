@@ -315,14 +315,9 @@ internal static class MemberCommand
         MembershipInfo info
     )
     {
-        // Don't wait for an endpoint that the leader has not heard from. An unlisted one may be a load balancer.
-        var live = info
-            .Members.Where(member => member.LastContactMs < MaxContactMs)
-            .Select(member => member.Url)
-            .OfType<Uri>()
-            .ToList();
-        var silent = info.Members.Select(member => member.Url).OfType<Uri>().Except(live);
-        var nodes = context.Nodes.Except(silent).OrderBy(node => !live.Contains(node)).Union(live);
+        // An endpoint that the leader has not heard from goes last, because it may not respond.
+        var silent = info.Members.Where(member => member.LastContactMs is not < MaxContactMs).Select(one => one.Url);
+        var nodes = context.Nodes.OrderBy(node => silent.Contains(node));
         var redundancy = await RedundancyQuery.AskAsync(context, client, nodes);
         var code = await ShowAsync(context, info, redundancy);
         if (!context.Json)
