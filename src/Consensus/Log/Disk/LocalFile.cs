@@ -6,6 +6,9 @@ namespace RaftCluster.Node.Consensus.Log.Disk;
 
 internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
 {
+    // .NET's messages have the path under which the handle was opened, also after a rename.
+    private readonly string _openedAs = path;
+
     public string Path { get; private set; } = path;
 
     public bool IsAtPath => OpenPath.StateOf(Path, handle) == PathState.Same;
@@ -33,7 +36,7 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
         }
         catch (Exception thrown) when (thrown is IOException or UnauthorizedAccessException)
         {
-            throw DiskException.From("read", Path, offset, thrown);
+            throw Failure("read", offset, thrown);
         }
     }
 
@@ -45,7 +48,7 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
         }
         catch (Exception thrown) when (thrown is IOException or UnauthorizedAccessException)
         {
-            throw DiskException.From("write", Path, offset, thrown);
+            throw Failure("write", offset, thrown);
         }
     }
 
@@ -105,8 +108,17 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
         }
     }
 
-    public void SetLength(long length) =>
-        LocalDisk.Guard("resizing", Path, () => RandomAccess.SetLength(handle, length));
+    public void SetLength(long length)
+    {
+        try
+        {
+            RandomAccess.SetLength(handle, length);
+        }
+        catch (Exception thrown) when (thrown is IOException or UnauthorizedAccessException)
+        {
+            throw Failure("resizing", offset: null, thrown);
+        }
+    }
 
     public void Rename(string to)
     {
@@ -115,4 +127,7 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
     }
 
     public void Dispose() => handle.Dispose();
+
+    private DiskException Failure(string operation, long? offset, Exception thrown) =>
+        new(operation, Path, offset, thrown.HResult, thrown.Message.Replace(_openedAs, Path, StringComparison.Ordinal));
 }

@@ -9,6 +9,21 @@ public sealed class LocalDiskTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
+    public void Write_error_names_only_the_present_name_of_a_file()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "needs /dev/full");
+        var (spare, segment) = (Path.Combine(_folder.Path, "spare.tmp"), Path.Combine(_folder.Path, "1.log"));
+        File.CreateSymbolicLink(spare, "/dev/full");
+        using var file = LocalDisk.Instance.Open(spare, DiskOpen.ReadWrite);
+        file.Rename(segment);
+
+        var failed = Assert.Throws<DiskException>(() => file.Write(0, "1"u8));
+
+        Assert.Contains(segment, failed.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("spare.tmp", failed.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_file_is_written_read_allocated_cut_and_renamed()
     {
         var disk = LocalDisk.Instance;
