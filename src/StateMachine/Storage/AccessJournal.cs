@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
+using System.Text;
 using RaftCluster.Shared;
 
 namespace RaftCluster.StateMachine.Storage;
@@ -51,13 +52,14 @@ public sealed class AccessJournal
                 .SelectMany(static record => record.Transactions),
         ];
 
-    /// <summary>What the entry after these rows did to tokens, as one transaction; null if no journal has it.</summary>
+    /// <summary>What the entry after these rows did to tokens, as one transaction; null if no store has it.</summary>
     /// <exception cref="StorageException">A journal can't be read.</exception>
     public static byte[]? NextChange(AppliedPosition rows, IEnumerable<string> folders) =>
         folders
             .SelectMany(static folder => Read(folder, out _))
             .Where(record => record.Position.Index == rows.Index + 1 && IsAhead(record.Position, rows))
             .Select(static record => record.Transactions.SelectMany(static one => TransactionWork.Decode(one)!.Then))
+            .Concat(folders.Select(folder => FlushedChanges(rows, folder)).Where(static changes => changes.Count > 0))
             .Select(static changes => EntryCodec.EncodeTransaction(Transaction.Of([.. changes])))
             .FirstOrDefault();
 
@@ -126,6 +128,44 @@ public sealed class AccessJournal
         }
 
         (_length, LastAtStart) = (0, default);
+    }
+
+    /// <summary>A flush removes the journal. Then only the store's change log has what the next entry did.</summary>
+    private static List<Operation> FlushedChanges(AppliedPosition before, string folder)
+    {
+        try
+        {
+            return StoreCheckpoint.Read(folder, ReadChanges);
+        }
+        catch (StorageException corrupt) when (corrupt.Fault == StorageFault.Corrupt)
+        {
+            return [];
+        }
+
+        List<Operation> ReadChanges(IRowReader rows)
+        {
+            List<Operation> found = [];
+            using var changes = rows.Changes(new ChangePosition(Math.Max(before.Revision + 1, rows.OldestRevision)));
+            changes.ShowsRanges = true;
+            while (changes.NextTransaction() && changes.Index <= before.Index + 1)
+            {
+                while (changes.Index > before.Index && changes.NextChange())
+                {
+                    var table = Encoding.UTF8.GetString(changes.Table);
+                    if (table is SystemTables.Tokens or SystemTables.Roles or SystemTables.Issuers)
+                    {
+                        var key = changes.Key.ToArray();
+                        found.Add(
+                            changes.ReadAfter() is { } row
+                                ? new Operation.Put(table, key, row.Value.ToArray(), row.ContentType)
+                                : new Operation.Delete(table, key)
+                        );
+                    }
+                }
+            }
+
+            return found;
+        }
     }
 
     private static byte[] Encode(in AppliedPosition position, IReadOnlyList<Operation> changes)

@@ -62,6 +62,19 @@ internal static class StoreCheckpoint
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
     public static AppliedPosition PositionOf(string folder) => Inspect(folder, StoreFormat.ReadPosition);
 
+    /// <summary>Reads the rows of a copy or a closed store, without modifying it.</summary>
+    /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
+    public static T Read<T>(string folder, Func<IRowReader, T> read) =>
+        Inspect(
+            folder,
+            database =>
+            {
+                var (position, floor) = (StoreFormat.ReadPosition(database), StoreFormat.ReadFloor(database));
+                using var rows = new RowReader(new ReadView(database, position, floor, ClearedRanges.Read(database)));
+                return read(rows);
+            }
+        );
+
     /// <summary>Verifies the checksum of every block of a copy, without modifying it.</summary>
     /// <returns>Its applied position.</returns>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>

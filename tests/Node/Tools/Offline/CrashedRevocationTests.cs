@@ -91,6 +91,22 @@ public sealed class CrashedRevocationTests : IDisposable
         Assert.Equal("new", await AcceptedAsync(storage));
     }
 
+    [Fact]
+    public async Task Skipping_a_flushed_revocation_keeps_the_token_revoked()
+    {
+        await CrashAsync();
+        await (await OpenAsync()).DisposeAsync();
+        Assert.Empty(Directory.GetFiles(Data, "access.journal", SearchOption.AllDirectories));
+        using var said = new StringWriter();
+
+        string[] words = ["--data", Data, "--i-accept-data-loss", "--skip-entry", "3,4"];
+        var code = await RecoverCommand.RunAsync(words, said, said);
+
+        Assert.True(code == 0, said.ToString());
+        await using var storage = await OpenAsync();
+        Assert.Equal("new", await AcceptedAsync(storage));
+    }
+
     private static Operation.Put Create(string name) =>
         new(
             SystemTables.Tokens,
