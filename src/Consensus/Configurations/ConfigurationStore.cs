@@ -61,6 +61,15 @@ internal sealed class ConfigurationStore
     /// <summary>The newest one on the disk, whether or not the log has its entry; null when there is none.</summary>
     public ConfigurationAt? Last => _known.LastOrDefault();
 
+    /// <summary>Whether a later configuration has other names or addresses than the first.</summary>
+    public bool HasOtherMembersLater =>
+        _known is var known
+        && known.Any(later =>
+            !later
+                .Configuration.Members.Select(one => one.Member)
+                .SequenceEqual(known[0].Configuration.Members.Select(one => one.Member))
+        );
+
     /// <summary>Reads the configurations of a data folder.</summary>
     /// <param name="stop">Ends the process when the disk fails later on.</param>
     /// <exception cref="LogDamageException">It is damaged.</exception>
@@ -247,6 +256,23 @@ internal sealed class ConfigurationStore
         }
 
         StoreCommitted(applied);
+    }
+
+    /// <summary>
+    /// Called before the node gives up its log, which may be unreadable. The newest configuration that is certainly
+    /// committed becomes the first. Otherwise the node would return to its initial members, and reject the present ones.
+    /// </summary>
+    /// <param name="applied">Entries that the node has applied.</param>
+    public void KeepCommitted((long Index, long Term)[] applied, ConfigurationMarker marker)
+    {
+        var checkedTerm = marker.Read().CheckedTerm;
+
+        // A leader proposes a change only when its previous one is committed.
+        var proofs = applied.Concat(_known.Select(next => (Index: next.Index - 1, next.Term)));
+        var committed = _known.LastOrDefault(one =>
+            one.Term <= checkedTerm || proofs.Any(proof => proof.Term == one.Term && proof.Index >= one.Index)
+        );
+        StoreCommitted(committed ?? _known[0]);
     }
 
     /// <summary>Writes the file again if it is missing or differs from memory, and returns whether it did.</summary>

@@ -29,10 +29,9 @@ internal sealed class AsideLogs(IDisk disk, string data)
                 .Select(name => Path.Combine(data, name)),
         ];
 
-    public bool HasLogAndVote =>
-        !LogFolder.IsGone(disk, data)
-        && disk.List(InUse).Contains(LogFolder.Vote)
-        && LogFolder.Segments(disk, InUse).Count > 0;
+    public bool HasVote => !LogFolder.IsGone(disk, data) && disk.List(InUse).Contains(LogFolder.Vote);
+
+    public bool HasLogAndVote => HasVote && LogFolder.Segments(disk, InUse).Count > 0;
 
     private string InUse => Path.Combine(data, LogFolder.Name);
 

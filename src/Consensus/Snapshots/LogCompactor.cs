@@ -41,6 +41,10 @@ internal sealed partial class LogCompactor(
         await _stopping.CancelAsync();
         await _running;
         _stopping.Dispose();
+
+        // If the next start can't read the rows, this shows which changes of members were committed.
+        var applied = machine.Applied;
+        commitMarker.Write(applied.Index, applied.Term);
     }
 
     private async Task RunAsync()

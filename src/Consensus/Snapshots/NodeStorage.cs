@@ -137,7 +137,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
             // This has no effect if the folder has a configuration already.
             configurations.Initialize(ConfigurationAt.Initial(initial));
             var hasOthers = HasOthers(configurations);
-            RecordPossibleLoss(folders, data, isRebuildRequested: rebuild, hasOthers, warn);
+            RecordPossibleLoss(folders, configurations, isRebuildRequested: rebuild, warn);
             LogMark? end = null;
             if (folders.Pointer is { Phase: RebuildPhase.DamageRecorded, Reason: var reason })
             {
@@ -147,7 +147,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
                 }
                 else
                 {
-                    end = BeginRebuild(folders, reason, trustsLog: true);
+                    end = BeginRebuild(folders, configurations, reason, trustsLog: true);
                 }
             }
 
@@ -167,6 +167,9 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
                     );
                 }
 
+                var former = folders is { Pointer.Phase: RebuildPhase.None, Aside.HasVote: true }
+                    ? folders.Pointer
+                    : null;
                 try
                 {
                     return await OpenStoresAsync(folders, configurations, logFolder, options, stop, mayRebuild);
@@ -174,7 +177,11 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
                 catch (DamageException damage)
                 {
                     // This switches to an empty folder for the rows, and starts the phase Clearing.
-                    end = BeginRebuild(folders, damage.Message, damage.TrustsLog);
+                    end = BeginRebuild(folders, configurations, damage.Message, damage.TrustsLog);
+                    if (former is not null)
+                    {
+                        folders.Undo.Allow(former);
+                    }
                 }
             }
         }
@@ -254,8 +261,15 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
     }
 
     /// <summary>Starts a rebuild. Returns the last entry that the node can have acknowledged, if it knows.</summary>
-    private static LogMark? BeginRebuild(StoreFolders folders, string reason, bool trustsLog)
+    private static LogMark? BeginRebuild(
+        StoreFolders folders,
+        ConfigurationStore configurations,
+        string reason,
+        bool trustsLog
+    )
     {
+        KeepMembers(folders, configurations);
+
         // The log is behind the rows if a crash has interrupted the installation of a snapshot.
         var installed = new LogMark(folders.Pointer.Term, folders.Pointer.Index);
         var end = trustsLog && folders.Pointer.HasOwnLog ? folders.Aside.FindEnd()?.Join(installed) : null;
@@ -263,24 +277,42 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
         return end;
     }
 
+    private static void KeepMembers(StoreFolders folders, ConfigurationStore configurations)
+    {
+        // The commit marker may be a second old, and the rows may be unreadable.
+        var data = folders.Data;
+        var rows = RowReplay.PositionOf(folders.Current);
+        var marked = new CommitMarker(LocalDisk.Instance, data).Read() ?? default;
+        configurations.KeepCommitted(
+            [marked, (rows.Index, rows.Term)],
+            new ConfigurationMarker(LocalDisk.Instance, data)
+        );
+    }
+
     /// <summary>
     /// Records on disk why this node may lack data that it once acknowledged: an empty folder, an operator's request,
-    /// or a missing log. <paramref name="hasOthers"/> says whether there are other members to get that data from.
+    /// or a missing log.
     /// </summary>
     private static void RecordPossibleLoss(
         StoreFolders folders,
-        string data,
+        ConfigurationStore configurations,
         bool isRebuildRequested,
-        bool hasOthers,
         Action<string>? warn
     )
     {
+        var (data, hasOthers) = (folders.Data, HasOthers(configurations));
         if (folders.WasEmpty && hasOthers)
         {
             folders.State.OnEmptyDirectory();
         }
         else if (isRebuildRequested && hasOthers)
         {
+            // A kept configuration also binds the node to its history, which an operator may want it to leave.
+            if (configurations.HasOtherMembersLater)
+            {
+                KeepMembers(folders, configurations);
+            }
+
             folders.BeginRebuild("an operator asked for it");
 
             // The other nodes also replace a list of members that was lost.
@@ -296,8 +328,13 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
 
             folders.State.OnLogMissing(LogGoneException.Describe(data));
         }
+        else if (folders.Undo.TryRun())
+        {
+            warn?.Invoke("was not rebuilt by another node, so it checks its own rows and Raft log again");
+        }
         else if (folders.Pointer.HasAside && !folders.Aside.HasLogAndVote)
         {
+            folders.Undo.Forbid();
             folders.Aside.ForgetEnd();
         }
         else if (folders.State.HasLogAgain())

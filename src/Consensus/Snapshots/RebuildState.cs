@@ -21,6 +21,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// OnReplayed         DamageRecorded                       None
 /// OnReset            any                                  Clearing
 /// OnLogQuarantined   Clearing                             CatchingUp
+/// OnUndone           CatchingUp                           None
 /// OnCaughtUp         New, WithoutLog, CatchingUp, None    None
 ///                    Clearing, DamageRecorded             unchanged
 /// </code>
@@ -80,6 +81,16 @@ internal sealed class RebuildState(IDisk disk, string data, StorePointer initial
     }
 
     public void OnLogQuarantined() => Move(from: [RebuildPhase.Clearing], to: RebuildPhase.CatchingUp, Pointer.Reason);
+
+    /// <summary>The node has its former rows and log again, and has acknowledged nothing without them.</summary>
+    public void OnUndone(StorePointer former)
+    {
+        lock (_gate)
+        {
+            Require(from: [RebuildPhase.CatchingUp], to: RebuildPhase.None);
+            Save(former);
+        }
+    }
 
     /// <summary>The node has caught up, or votes in a bootstrap. A new node may report both.</summary>
     public void OnCaughtUp()

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
@@ -39,7 +40,10 @@ internal static class RowReplay
             await using var log = SegmentedLog.Open(Path.Combine(data, LogFolder.Name), options, static (_, _) => { });
 
             // The new rows must reach as far as the old ones did, or the node could accept a revoked token.
-            var applied = Math.Max(new CommitMarker(LocalDisk.Instance, data).Read(log), IndexOf(folders.Current));
+            var applied = Math.Max(
+                new CommitMarker(LocalDisk.Instance, data).Read(log),
+                PositionOf(folders.Current).Index
+            );
             applied = Math.Max(applied, AccessJournal.LastIndexIn(folders.Current));
             if (log.FirstIndex > 1 || folders.Pointer.Index > 0 || applied == 0 || applied > log.LastIndex)
             {
@@ -60,15 +64,16 @@ internal static class RowReplay
         return true;
     }
 
-    private static long IndexOf(string damagedRows)
+    /// <summary>The position of rows that may be corrupt; the default if it can't be read.</summary>
+    public static AppliedPosition PositionOf(string damagedRows)
     {
         try
         {
-            return RowStore.PositionOf(damagedRows).Index;
+            return StoreProbe.PositionOfRows(damagedRows);
         }
         catch (StorageException)
         {
-            return 0;
+            return default;
         }
     }
 }

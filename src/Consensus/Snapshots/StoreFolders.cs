@@ -66,6 +66,8 @@ internal sealed partial class StoreFolders
 
     public AsideLogs Aside => new(_disk, _data);
 
+    public RebuildUndo Undo => new(_disk, this);
+
     /// <summary>The file that records whether the node is drained.</summary>
     public DrainMark Drain => new(_disk, _data);
 
@@ -197,6 +199,7 @@ internal sealed partial class StoreFolders
     /// </summary>
     public void BeginRebuild(string reason)
     {
+        Undo.Forbid();
         DiscardIncoming();
         Aside.Remove(onlyEmpty: Pointer.HasAside);
         State.OnReset(reason);
@@ -223,6 +226,7 @@ internal sealed partial class StoreFolders
     /// <summary>Records that the node has caught up, and counts again.</summary>
     public void EndRebuild()
     {
+        Undo.Forbid();
         State.OnCaughtUp();
         CleanRows();
     }

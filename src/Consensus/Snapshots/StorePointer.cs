@@ -111,7 +111,7 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
         (this != First || disk.List(data).Contains(FileName))
         && SmallFile.Restore(disk, Path.Combine(data, FileName), Encode());
 
-    private byte[] Encode()
+    public byte[] Encode()
     {
         var folder = Encoding.UTF8.GetBytes(Folder);
         var reason = Encoding.UTF8.GetBytes(Reason.Length > MaxReasonLength ? Reason[..MaxReasonLength] : Reason);
@@ -129,7 +129,7 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
     }
 
     /// <summary>Parses the file; null if the bytes are damaged.</summary>
-    private static StorePointer? Decode(ReadOnlySpan<byte> bytes)
+    public static StorePointer? Decode(ReadOnlySpan<byte> bytes)
     {
         if (
             bytes.Length < LengthWithoutTexts

@@ -31,7 +31,12 @@ internal sealed partial class FileWatch : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
     private readonly HashSet<string> _reported = [];
+    private readonly TaskCompletionSource _fileIsBack = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _lostAt;
+
+    // The files that a node has given up while it waits for a rebuild: at the start, and at the last check.
+    private string? _givenUp;
+    private string? _lastSeen;
 
     /// <param name="leaderless">Returns the store of leaderless tables; null until there is one.</param>
     public FileWatch(
@@ -44,6 +49,7 @@ internal sealed partial class FileWatch : IAsyncDisposable
     )
     {
         (_data, _storage, _leaderless, _measures, _time, _log) = (data, storage, leaderless, measures, time, log);
+        Try(ListGivenUpFiles);
 
         // A hung disk blocks the thread, so it is not one of the pool's.
         _running = BackgroundTasks.RunAsync(
@@ -53,6 +59,9 @@ internal sealed partial class FileWatch : IAsyncDisposable
             _stopping.Token
         );
     }
+
+    /// <summary>Completes when somebody has changed the files that a node without a leader has given up.</summary>
+    public Task FileIsBack => _fileIsBack.Task;
 
     public async ValueTask DisposeAsync()
     {
@@ -126,7 +135,13 @@ internal sealed partial class FileWatch : IAsyncDisposable
             _reported.Clear();
         }
 
-        Array.ForEach(stores, store => Try(() => RepairLog(store)));
+        // A segment that is put back may replace the new, empty one. A repair would delete it.
+        Try(ListGivenUpFiles);
+        if (_lastSeen is null || _lastSeen == _givenUp)
+        {
+            Array.ForEach(stores, store => Try(() => RepairLog(store)));
+        }
+
         Try(() =>
         {
             _storage.RestoreSmallFiles(file => LogRestored(_log, file));
@@ -135,6 +150,20 @@ internal sealed partial class FileWatch : IAsyncDisposable
                 LogRestored(_log, DataFolder.IdentityName);
             }
         });
+    }
+
+    private void ListGivenUpFiles()
+    {
+        var files = _storage.Folders.Undo.ListFiles();
+        _givenUp ??= files;
+
+        // Two equal listings show that the copying has ended.
+        if (files is not null && files != _givenUp && files == _lastSeen)
+        {
+            _fileIsBack.TrySetResult();
+        }
+
+        _lastSeen = files;
     }
 
     /// <summary>Replaces lost segments by the flushed rows. Entries that are not applied yet take another call.</summary>

@@ -268,12 +268,13 @@ internal sealed partial class NodeHost(
                 : null;
             var removed = await (
                 replica?.WaitForRemovalAsync(consensus.Removed, api.Node.Freshness, stop.Token)
-                ?? WaitForRemovalAsync(consensus)
+                ?? WaitForRemovalAsync(consensus, files)
             );
             // Stop the watchdog's heartbeats. If the shutdown hangs, the service manager's stop timeout ends it.
             await watchdog.DisposeAsync();
             var joinsAgain = options.Replica && removed is not null;
-            if (!joinsAgain)
+            var startsAgain = removed is null && !stop.Token.IsCancellationRequested;
+            if (!joinsAgain && !startsAgain)
             {
                 supervisor.Stopping(removed ?? "handing over leadership, and finishing requests in progress");
             }
@@ -289,7 +290,9 @@ internal sealed partial class NodeHost(
             await StopAsync(api, consensus, leaving: joinsAgain ? null : replica, isRemoved: removed is not null);
             await (backupScheduler?.StopAsync() ?? Task.CompletedTask);
             folder.WasLeftOpen = folder.WasLeftOpen && storage.LacksEarlierWrites();
-            return removed is null ? null : new StartFault(ExitCode.Removed, removed);
+            return removed is not null ? new(ExitCode.Removed, removed)
+                : startsAgain ? NodeProcess.FileIsBack
+                : null;
         }
         catch (Exception bindError) when (IsBindError(bindError))
         {
@@ -300,10 +303,10 @@ internal sealed partial class NodeHost(
         }
     }
 
-    /// <returns>The message for the removal; null if the node is told to stop first.</returns>
-    private async Task<string?> WaitForRemovalAsync(ConsensusNode consensus)
+    /// <returns>The message for the removal; null if the node must stop or start again first.</returns>
+    private async Task<string?> WaitForRemovalAsync(ConsensusNode consensus, FileWatch files)
     {
-        await Task.WhenAny(stop.Requested, consensus.Removed);
+        await Task.WhenAny(stop.Requested, consensus.Removed, files.FileIsBack);
         return consensus.Removed.IsCompletedSuccessfully ? await consensus.Removed : null;
     }
 

@@ -16,6 +16,9 @@ namespace RaftCluster.Node.Host;
 /// <summary>The process around a <see cref="NodeHost"/>: signals, logging, the data folder and the exit code.</summary>
 internal static partial class NodeProcess
 {
+    /// <summary>Ends a run after which the node opens its files again. The process never exits with this code.</summary>
+    public static StartFault FileIsBack { get; } = new(Code: -1, Message: "");
+
     /// <summary>Runs a node until it is told to stop.</summary>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
     public static async Task<int> RunAsync(NodeOptions options, TimeProvider time)
@@ -53,9 +56,9 @@ internal static partial class NodeProcess
         using var defaults = options.Replica ? new ReplicaDefaults(options) : null;
         options = defaults?.Options ?? options;
         var code = await RunOnceAsync(options, wasRemoved: false, stop, watchTasks, time);
-        while (options.Replica && code == ExitCode.Removed)
+        while (code == FileIsBack.Code || (options.Replica && code == ExitCode.Removed))
         {
-            code = await RunOnceAsync(options with { Rebuild = false }, wasRemoved: true, stop, watchTasks, time);
+            code = await RunOnceAsync(options with { Rebuild = false }, options.Replica, stop, watchTasks, time);
         }
 
         return code;
@@ -136,6 +139,11 @@ internal static partial class NodeProcess
         if (options.Replica && fault?.Code == ExitCode.Removed)
         {
             LogJoinsAgain(log, options.Node);
+            return fault.Code;
+        }
+
+        if (fault == FileIsBack)
+        {
             return fault.Code;
         }
 

@@ -1,5 +1,6 @@
 using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.StateMachine;
@@ -124,6 +125,89 @@ public sealed class HealingTests
 
         await ScrubOftenAsync(cluster, "n2");
         await cluster["n2"].WaitForRevisionAsync(Rows, Cancellation);
+    }
+
+    [Theory, InlineData("store/CURRENT", 3), InlineData(Segment, 5000), InlineData("--rebuild", 0)]
+    public async Task Node_that_gives_up_its_log_keeps_the_committed_members(string what, int offset)
+    {
+        await using var cluster = await StartAsync();
+        var initial = cluster.Members;
+        var changed = await cluster.ChangeAsync(new MemberChange.Remove("n3"), Cancellation);
+        await cluster["n2"].WaitForAppliedAsync(changed.Index, Cancellation);
+        await cluster.StopAsync("n2");
+        var data = cluster.FolderOf("n2");
+        if (offset > 0)
+        {
+            BitRot.Flip(Path.Combine(data, what), offset);
+        }
+
+        await using var storage = await NodeStorage.OpenAsync(data, initial, rebuild: offset == 0);
+
+        Assert.NotNull(storage.RebuildReason);
+        Assert.Equal(changed, storage.Newest);
+    }
+
+    [Fact]
+    public async Task Requested_rebuild_among_the_same_members_may_join_another_history()
+    {
+        await using var cluster = await StartAsync();
+        var changed = await cluster.ChangeAsync(new MemberChange.Alter("n3") { Priority = 5 }, Cancellation);
+        await cluster["n2"].WaitForAppliedAsync(changed.Index, Cancellation);
+        await cluster.StopAsync("n2");
+
+        await using var storage = await NodeStorage.OpenAsync(cluster.FolderOf("n2"), cluster.Members, rebuild: true);
+
+        Assert.Equal(ConfigurationAt.Initial(cluster.Members), storage.Newest);
+    }
+
+    [Theory, InlineData("store/CURRENT"), InlineData(Segment)]
+    public async Task Rebuild_that_no_leader_has_served_ends_when_the_file_is_back(string file)
+    {
+        await using var cluster = await StartAsync();
+        var before = cluster.Rows("n2").Applied;
+        await cluster.StopAsync("n2");
+        var data = cluster.FolderOf("n2");
+        File.Move(Path.Combine(data, file), data + ".away");
+        for (var start = 0; start < 2; start++)
+        {
+            await using var waiting = await NodeStorage.OpenAsync(data, cluster.Members);
+            Assert.NotNull(waiting.RebuildReason);
+        }
+
+        File.Move(data + ".away", Path.Combine(data, file), overwrite: true);
+        await using var storage = await NodeStorage.OpenAsync(data, cluster.Members);
+
+        Assert.Null(storage.RebuildReason);
+        Assert.Equal(before, storage.Rows.Applied);
+        Assert.Equal(["log", "store"], Directory.GetDirectories(data).Select(Path.GetFileName).Order());
+    }
+
+    [Theory, InlineData("an entry"), InlineData("log/vote"), InlineData("--rebuild")]
+    public async Task Returned_file_is_not_used_if_the_node_would_forget_something(string what)
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync("n2");
+        var data = cluster.FolderOf("n2");
+        var file = Path.Combine(data, "store/CURRENT");
+        File.Move(file, data + ".away");
+        await using (var waiting = await NodeStorage.OpenAsync(data, cluster.Members))
+        {
+            if (what == "an entry")
+            {
+                Assert.True(await waiting.Log.SyncAsync(waiting.Log.Append(1, LogEntryKind.Command, "1"u8.ToArray())));
+            }
+        }
+
+        if (what == "log/vote")
+        {
+            File.Delete(Path.Combine(data, what));
+        }
+
+        await (await NodeStorage.OpenAsync(data, cluster.Members, rebuild: what == "--rebuild")).DisposeAsync();
+        File.Move(data + ".away", file);
+        await using var storage = await NodeStorage.OpenAsync(data, cluster.Members);
+
+        Assert.NotNull(storage.RebuildReason);
     }
 
     /// <summary>Restarts a node, and waits for a pass that finds nothing.</summary>
