@@ -153,6 +153,51 @@ public sealed class BackupSaveTests : IDisposable
         Assert.Empty(Directory.GetFiles(_folder.Path));
     }
 
+    [Theory]
+    [InlineData("nothing", ExitCodes.Ok, "from n2")]
+    [InlineData("the best fails", ExitCodes.Unavailable, "n1 has an older copy than n2")]
+    [InlineData("the other has a longer log", ExitCodes.Unavailable, "the Raft log of n1 has entries that n2 lacks")]
+    [InlineData("the other leads", ExitCodes.Ok, "from n2")]
+    public async Task Local_backup_without_a_leader_is_of_the_best_copy_or_fails(string what, int code, string text)
+    {
+        var members = TestNode.Members(2);
+        await using var stale = await TestNode.StartAsync(members[0], members);
+        await using var best = await TestNode.StartAsync(members[1], members);
+        best.Consensus.Do(Entries.Put("a", "1"));
+        if (what == "the best fails")
+        {
+            best.Copies.Failure = new StorageException("rows", StorageFault.DiskFull, "no space");
+        }
+        else if (what == "the other has a longer log")
+        {
+            stale.Consensus.Shown = status => status with { LastIndex = 9 };
+        }
+        else if (what == "the other leads")
+        {
+            stale.Consensus.Lead();
+        }
+
+        var prompt = new Prompt { Endpoints = stale.Self.Url.ToString() };
+
+        Assert.Equal(code, await prompt.RunAsync("backup", "save", File, "--local"));
+        Assert.Contains(text, prompt.Out + prompt.Error, StringComparison.Ordinal);
+        Assert.Equal(code == ExitCodes.Ok, Path.Exists(File));
+    }
+
+    [Fact]
+    public async Task Node_that_has_never_caught_up_refuses_a_local_backup()
+    {
+        var members = TestNode.Members(2);
+        await using var empty = await TestNode.StartAsync(members[0], members);
+        empty.Consensus.Shown = status => status with { IsNew = true };
+        var prompt = new Prompt { Endpoints = empty.Self.Url.ToString() };
+
+        var code = await prompt.RunAsync("backup", "save", File, "--local", "--node", "n1", "--timeout", "1s");
+
+        Assert.Equal(ExitCodes.Unavailable, code);
+        Assert.Contains("has not caught up since", prompt.Error, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Backup_overwrites_no_file_unasked()
     {

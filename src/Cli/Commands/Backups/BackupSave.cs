@@ -11,9 +11,6 @@ internal sealed class BackupSave
 {
     private const string StandardOutput = "-";
 
-    /// <summary>A node that does not report its status within this time is not asked for a backup.</summary>
-    private static readonly TimeSpan _maxStatusWait = TimeSpan.FromSeconds(2);
-
     /// <summary>The minimum time a node gets to start the backup, however long earlier attempts took.</summary>
     private static readonly TimeSpan _minAttemptTime = TimeSpan.FromMilliseconds(500);
 
@@ -83,8 +80,18 @@ internal sealed class BackupSave
         }
 
         var started = context.Terminal.Time.GetTimestamp();
-        var nodes = await NodesAsync(context, client);
         var named = context.Parsed.GetValue(_node);
+        var (nodes, conflict) = await BackupNodes.ChooseAsync(context, client, named, context.Parsed.GetValue(_local));
+        if (conflict is not null)
+        {
+            return context.Fail(
+                ExitCodes.Unavailable,
+                "not-caught-up",
+                conflict,
+                "Keep all data directories, and run 'raftctl recover' on copies of them. --node saves one node's rows."
+            );
+        }
+
         if (nodes.Count == 0)
         {
             return FailWithoutNode(context, named);
@@ -260,72 +267,6 @@ internal sealed class BackupSave
                 $"raftctl: the backup from {nodes[at].Id} failed, trying {nodes[at + 1].Id}: {reason}"
             );
         }
-    }
-
-    /// <summary>
-    /// Returns the nodes to try, in order: followers by increasing lag, then learners, then the leader. Nodes that
-    /// report no status are skipped, unless the user named one.
-    /// </summary>
-    private async Task<List<MemberInfo>> NodesAsync(CommandContext context, RaftClusterClient client)
-    {
-        // Queries the endpoints in parallel, then the members they report. However many hang, half of the timeout
-        // remains.
-        var timeLimit = context.Timeout / 4 < _maxStatusWait ? context.Timeout / 4 : _maxStatusWait;
-        var views = await StatusCommand.ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation);
-        var statuses = views.Select(view => view.Status).OfType<ClusterStatus>().ToArray();
-        // If no node responded, keep retrying until the timeout.
-        var status =
-            StatusReport.LeaderOf(statuses)
-            ?? statuses.FirstOrDefault()
-            ?? await client.GetStatusAsync(context.Cancellation);
-        var named = context.Parsed.GetValue(_node);
-
-        // Pass over the nodes that gave no status, unless the user named a node, or all were silent at that moment.
-        var skipsSilentNodes = statuses.Length > 0 && named is null;
-        var silent = skipsSilentNodes ? views.Where(view => view.Status is null && view.Id is not null).ToArray() : [];
-        foreach (var view in silent)
-        {
-            await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: {view.Id} {(view.IsForeign ? "belongs to another cluster" : "does not respond")}, "
-                    + "and is skipped"
-            );
-        }
-
-        List<MemberInfo> members =
-        [
-            .. status
-                .Members.Where(member =>
-                    member.Url is not null
-                    && (named is null || member.Id == named)
-                    && silent.All(view => view.Id != member.Id)
-                )
-                .OrderBy(member => RankOf(member, status.Leader?.Id))
-                .ThenBy(member => member.Lag ?? 0)
-                .ThenBy(member => member.Id, StringComparer.Ordinal),
-        ];
-
-        // Behind a mapped port or a tunnel, only the endpoint leads to its node.
-        return
-        [
-            .. members,
-            .. from member in members
-            join view in views on member.Id equals view.Status?.Node
-            where view.Url != member.Url
-            select member with
-            {
-                Url = view.Url,
-            },
-        ];
-    }
-
-    private static int RankOf(MemberInfo member, string? leader)
-    {
-        if (member.Id == leader)
-        {
-            return 2;
-        }
-
-        return member.Role == "learner" ? 1 : 0;
     }
 
     /// <summary>

@@ -197,6 +197,16 @@ internal static class BackupRequest
                 {
                     Retryable = true,
                 },
+            ReadGateResult.Open
+                when options.Consistency != ReadConsistency.Linearizable && node.Get<BackupSource>().HasNeverCaughtUp =>
+                new Problem(
+                    ProblemCode.NotCaughtUp,
+                    "this node started with an empty data directory and has not caught up since, so a backup would "
+                        + "lack the cluster's rows: take it from a node that has kept its data"
+                )
+                {
+                    Retryable = true,
+                },
             ReadGateResult.Open => null,
             ReadGateResult.NoLeader => new Problem(
                 ProblemCode.NoLeader,

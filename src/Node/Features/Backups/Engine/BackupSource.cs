@@ -77,6 +77,9 @@ public sealed class BackupSource(
     /// <summary>Whether the log has writes from before the node's start that the rows still lack.</summary>
     internal Func<bool> LacksEarlierWrites { get; init; } = static () => false;
 
+    /// <summary>Whether the node began with an empty directory, and has never caught up since.</summary>
+    internal bool HasNeverCaughtUp => consensus.Status.IsNew;
+
     /// <summary>Receives the corruption that a backup has found.</summary>
     internal Action<StorageException>? OnCorruption { get; init; }
 

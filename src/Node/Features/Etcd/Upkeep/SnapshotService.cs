@@ -33,6 +33,12 @@ internal sealed class SnapshotService(NodeServices api, NodeSession session, Etc
 
         await stream.EndReadingAsync(call.Aborted);
 
+        // The rows of such a node would make a valid snapshot of nothing.
+        if (api.Consensus.Leadership.IsRebuilding || api.Get<BackupSource>().HasNeverCaughtUp)
+        {
+            return EtcdStatus.TryAnother;
+        }
+
         // A client that stops reading must not keep the backup slot and the disk space.
         await using var stallTimer = api.Time.CreateTimer(
             static stream => ((IEtcdStream)stream!).AbortIfStalled(EtcdLimits.MaxStall),

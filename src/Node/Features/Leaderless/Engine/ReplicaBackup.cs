@@ -286,7 +286,9 @@ internal sealed class ReplicaBackup : IReplicaRows
     {
         // Ask every usable replica, so that the backup also has the rows that only one of them has. The voters may have
         // changed since they were pinged, so limit the count to what is valid now.
-        var options = SloppyReadOf(Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length));
+        // A read of fewer than a majority would ignore a voter that has joined recently, even if no other is left.
+        var members = _services.Gossip.Membership;
+        var options = SloppyReadOf(Math.Min(Math.Max(usableReplicas, members.Majority), members.Nodes.Length));
 
         // The read's own error is ignored, because ThrowIfTooFew decides how many replicas are enough.
         var (replicaPages, _) = await _pages.ReadFromQuorumAsync(table, range, options, reservation: null, stop);

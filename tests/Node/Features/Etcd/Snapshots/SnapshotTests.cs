@@ -13,6 +13,17 @@ namespace RaftCluster.Tests.Node.Features.Etcd.Snapshots;
 public sealed class SnapshotTests
 {
     [Fact]
+    public async Task Node_that_has_never_caught_up_sends_no_snapshot()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        node.Consensus.Shown = status => status with { IsNew = true };
+
+        var status = await new EtcdClient(node).FailAsync("Maintenance/Snapshot", new SnapshotRequest());
+
+        Assert.Equal(EtcdStatus.TryAnother, status);
+    }
+
+    [Fact]
     public async Task A_snapshot_has_each_row_under_its_revision_and_each_lease()
     {
         await using var node = await TestNode.LeaderAsync();
