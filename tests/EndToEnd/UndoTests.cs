@@ -141,6 +141,23 @@ public sealed class UndoTests : ClusterTests, IDisposable
     }
 
     [Fact]
+    public async Task Repeated_revocation_does_not_move_the_start_of_a_mistake()
+    {
+        using var client = await ConnectAsync();
+        await RunAsync("token create web --role write", "table create t -c n:number");
+        var before = await NowAsync(client);
+        await RunAsync("""row put t 1 {"n":1}""", """row put t 1 {"n":2}""");
+        var after = await NowAsync(client);
+        await RunAsync("token revoke web");
+        await ArchivedStatusAsync(client);
+        string[] undo = ["--table", "t", "--column", "n", "--archive", _folder.Sub("backups"), "--yes"];
+
+        await UndoAsync([.. undo, "--to-time", before, "--until-time", after]);
+
+        Assert.Equal("""1={"n":1}""", await RowsAsync(client.Table("t").ListAsync(new(), cancellation: Token)));
+    }
+
+    [Fact]
     public async Task Shared_table_comes_back_unshared()
     {
         using var client = await ConnectAsync();

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
@@ -24,13 +25,13 @@ internal static class ScratchNode
     /// <param name="parent">Where the folder is made; null for the system's temporary folder.</param>
     /// <param name="archive">The arguments of <c>backup restore</c> that name the archive and the target.</param>
     /// <param name="table">The table that will be read.</param>
-    /// <param name="read">Returns the exit code.</param>
+    /// <param name="read">Gets the archive's revision, if the node is beyond it. Returns the exit code.</param>
     internal static async Task<int> RunAsync(
         CommandContext context,
         string? parent,
         string[] archive,
         string table,
-        Func<RaftClusterClient, Task<int>> read
+        Func<RaftClusterClient, long?, Task<int>> read
     )
     {
         var folder = Path.GetFullPath(Path.Combine(parent ?? Path.GetTempPath(), $"raftctl-undo-{Guid.NewGuid():n}"));
@@ -60,7 +61,7 @@ internal static class ScratchNode
             var program = NodeProgram.Find();
             var start = program.Start(["backup", "restore", .. archive, .. nodeArguments, "--keep-revision"]);
             start.RedirectStandardOutput = true;
-            var (code, isMissing) = await WhileRunningAsync(
+            var (code, isMissing, revision) = await WhileRunningAsync(
                 start,
                 restore => ShowRestoreAsync(context, restore, table)
             );
@@ -108,7 +109,7 @@ internal static class ScratchNode
                 start,
                 async node =>
                     await IsReadyAsync(context, node, client, new Uri(http))
-                        ? await read(client)
+                        ? await read(client, revision)
                         : context.Fail(
                             ExitCodes.Local,
                             "restore",
@@ -182,16 +183,24 @@ internal static class ScratchNode
     /// Waits for the restore and returns its exit code. Of its output, it prints only the lines that say how new the
     /// restored rows are. The others are about starting a cluster.
     /// </summary>
-    private static async Task<(int Code, bool IsTableMissing)> ShowRestoreAsync(
+    private static async Task<(int Code, bool IsTableMissing, long? Revision)> ShowRestoreAsync(
         CommandContext context,
         Process restore,
         string table
     )
     {
         var isMissing = false;
+        long? revision = null;
         while (await restore.StandardOutput.ReadLineAsync(context.Cancellation) is { } line)
         {
             isMissing |= line == $"missing    {table}";
+
+            // The revocations that a restore repeats make a revision, which the live cluster has used for another write.
+            if (line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is ["repeated", .., var last])
+            {
+                revision = long.Parse(last, CultureInfo.InvariantCulture);
+            }
+
             if (line.Split(' ')[0] is "reaches" or "leaderless")
             {
                 await context.Terminal.Error.WriteLineAsync(line);
@@ -199,7 +208,7 @@ internal static class ScratchNode
         }
 
         await restore.WaitForExitAsync(context.Cancellation);
-        return (restore.ExitCode, isMissing);
+        return (restore.ExitCode, isMissing, revision);
     }
 
     /// <summary>Waits without a time limit, because the node first imports the tables without a leader.</summary>

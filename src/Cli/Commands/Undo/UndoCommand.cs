@@ -206,7 +206,7 @@ internal static class UndoCommand
                         toTime is null ? $"{ToRevision}={toRevision}" : $"{ToTime}={toTime:O}",
                     ],
                     run.Table,
-                    async restored => await read(await run.OpenAsync(restored))
+                    async (restored, at) => await read(await run.OpenAsync(restored) with { RestoredTo = at })
                 );
 
             if (endRevision is not null || endTime is not null)
@@ -243,8 +243,8 @@ internal static class UndoCommand
         UndoSource after
     )
     {
-        var first = await before.Cluster.GetStatusAsync(context.Cancellation);
-        RequireOrder((await after.Cluster.GetStatusAsync(context.Cancellation)).Revision < first.Revision);
+        var first = await before.GetRevisionAsync(context.Cancellation);
+        RequireOrder(await after.GetRevisionAsync(context.Cancellation) < first);
         return await run.RunAsync(before, after);
     }
 

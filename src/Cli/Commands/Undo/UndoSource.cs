@@ -13,6 +13,9 @@ internal sealed record UndoSource(RaftClusterClient Cluster, long? Revision, Imp
 
     internal IReadOnlyList<IndexInfo> Indexes { get; private init; } = [];
 
+    /// <summary>The revision to which an archive was restored, if the restore has added revisions of its own.</summary>
+    internal long? RestoredTo { get; init; }
+
     internal string Name => Revision is { } at ? $"revision {at}" : "the archive";
 
     internal static async Task<UndoSource> OpenAsync(
@@ -49,9 +52,9 @@ internal sealed record UndoSource(RaftClusterClient Cluster, long? Revision, Imp
     /// <summary>The revision of this moment. For an existing table, it needs only the right to read the rows.</summary>
     internal async Task<long> GetRevisionAsync(CancellationToken cancellation)
     {
-        if (Revision is not null || Definition is null)
+        if ((Revision ?? RestoredTo) is not null || Definition is null)
         {
-            return Revision ?? (await Cluster.GetStatusAsync(cancellation)).Revision;
+            return Revision ?? RestoredTo ?? (await Cluster.GetStatusAsync(cancellation)).Revision;
         }
 
         var query = new RangeQuery

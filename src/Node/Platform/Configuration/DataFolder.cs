@@ -19,6 +19,9 @@ public sealed class DataFolder : IDisposable
 
     internal const string IdentityName = "identity.json";
 
+    /// <summary>The file that exists while a restore fills the directory.</summary>
+    internal const string UnfinishedRestoreName = "restore.unfinished";
+
     private readonly FileStream _lock;
     private readonly bool _watchesLock;
 
@@ -258,6 +261,11 @@ public sealed class DataFolder : IDisposable
         var file = System.IO.Path.Combine(path, IdentityName);
         if (!File.Exists(file))
         {
+            if (File.Exists(System.IO.Path.Combine(path, UnfinishedRestoreName)))
+            {
+                return Fault(path, "is from a restore that was interrupted: empty it, and restore again");
+            }
+
             return Directory.Exists(System.IO.Path.Combine(path, LogName))
                 ? Fault(path, $"holds a log but no {IdentityName}: its owner is unknown. {Remedy}")
                 : null;

@@ -32,7 +32,7 @@ internal static partial class BackupCommand
                      them, and compares position and state hash with what the files say; --quick verifies only the checksums
                      --all first verifies the checksums of every file of an archive, also of those that a restore skips
           restore    verifies and restores into a new data directory, for the first node of a new cluster
-                     with a new id and the next epoch
+                     with a new id and the next epoch; it repeats the revocations that later backups in the same place have
 
         rows prints the rows of leaderless tables, for 'raftctl backup load'. --rows-later leaves those of sharded
         tables out of a restore.
@@ -230,7 +230,7 @@ internal static partial class BackupCommand
             await using var progress = location.IsArchive ? StartProgress(chain, error) : null;
             if (restore is not null)
             {
-                return await RestoreAsync(restore, chain, asJson, output, error);
+                return await RestoreAsync(restore, chain, location, asJson, output, error);
             }
 
             VerifiedBackup.Run(chain, arguments.Has("--quick"), arguments["--scratch"], asJson, output);
@@ -254,12 +254,13 @@ internal static partial class BackupCommand
     private static async Task<int> RestoreAsync(
         BackupRestore restore,
         BackupChain chain,
+        BackupLocation location,
         bool asJson,
         TextWriter output,
         TextWriter error
     )
     {
-        var (problem, restored) = await restore.RunAsync(chain);
+        var (problem, restored) = await restore.RunAsync(chain, location);
         if (problem is not null)
         {
             error.WriteLine($"raftcluster-node: {problem.Message}");
@@ -277,6 +278,7 @@ internal static partial class BackupCommand
             report.PrintText(output);
         }
 
+        restored!.Access?.Print(asJson ? error : output);
         return ExitCode.Ok;
     }
 

@@ -36,6 +36,9 @@ internal sealed class BackupLocation : IDisposable
     /// <summary>The history that <c>--history</c> or the URL names.</summary>
     private readonly string? _history;
 
+    /// <summary>The files of an archive that were listed last. They include all that follow the target.</summary>
+    private IReadOnlyList<ArchivedFile> _listed = [];
+
     /// <summary>Reads the keys and the credentials that the arguments name.</summary>
     /// <param name="error">Gets the progress of a long listing, and failures that the command outlasts.</param>
     /// <exception cref="BackupException">An argument, or a file that it names, is invalid.</exception>
@@ -179,10 +182,40 @@ internal sealed class BackupLocation : IDisposable
             history = WithExactTimes(history);
         }
 
+        _listed = history.Files;
         return await new ArchiveReading(history, target, avoidsDamage, InputOf, Warn).RunAsync(
             run,
-            listAll: isWhole ? null : ListOneAsync
+            listAll: isWhole ? null : ListAllAsync
         );
+
+        async Task<ArchivedHistory> ListAllAsync()
+        {
+            var all = await ListOneAsync();
+            _listed = all.Files;
+            return all;
+        }
+    }
+
+    /// <summary>
+    /// The backups of a restored history that end at a revision or later: those of the archive, or else the named files
+    /// and those beside them.
+    /// </summary>
+    public async Task<List<LaterFile>> FilesFromAsync(long revision, BackupHeader restored)
+    {
+        if (_store is null)
+        {
+            return LaterFile.Beside(_arguments.Positional, revision, restored, _identities, Warn);
+        }
+
+        var files = _singleFileUrl is null
+            ? _listed
+            : (await ListAsync(_singleFileUrl.Split('/')[^2], start: null)).SelectMany(history => history.Files);
+        return
+        [
+            .. from file in files
+            where file.Revision >= revision
+            select new LaterFile(InputOf(file), file.Since, file.Revision, file.CreatedAt),
+        ];
     }
 
     /// <summary>Reads the first backup of each range, to learn the time at which that range really begins.</summary>
@@ -190,13 +223,13 @@ internal sealed class BackupLocation : IDisposable
 
     public BackupInput InputOf(ArchivedFile file) => BackupInput.Of(_store!, file, _identities);
 
+    public void Warn(string message) => _error.WriteLine($"raftcluster-node: {OneLine.Of(message)}");
+
     public void Dispose() => _store?.Dispose();
 
     private static bool IsUrl(string word) => word.Contains("://", StringComparison.Ordinal);
 
     private static BackupException UsageError(string message) => new(message, ExitCode.Usage);
-
-    private void Warn(string message) => _error.WriteLine($"raftcluster-node: {OneLine.Of(message)}");
 
     private DateTimeOffset EarliestTimeOf(ArchivedFile full)
     {

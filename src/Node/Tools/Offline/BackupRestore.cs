@@ -55,7 +55,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     /// <exception cref="StorageException">The disk failed; the partial restore was removed.</exception>
     /// <exception cref="IOException">The disk failed; the partial restore was removed.</exception>
     /// <exception cref="LogFailedException">The disk failed; the partial restore was removed.</exception>
-    public async Task<(StartFault? Fault, Restored? Restored)> RunAsync(BackupChain chain)
+    public async Task<(StartFault? Fault, Restored? Restored)> RunAsync(BackupChain chain, BackupLocation location)
     {
         var data = Path.GetFullPath(Data);
         if (File.Exists(data))
@@ -66,13 +66,10 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var existed = Directory.Exists(data);
         if (existed && DataFolder.ContentOf(data).Length > 0)
         {
-            return (
-                new StartFault(
-                    ExitCode.DataFolder,
-                    $"{data} is not empty: a restore overwrites nothing; name a new directory"
-                ),
-                null
-            );
+            var advice = File.Exists(Path.Combine(data, DataFolder.UnfinishedRestoreName))
+                ? "an earlier restore into it has not finished; empty it, and restore again"
+                : "a restore overwrites nothing; name a new directory";
+            return (new StartFault(ExitCode.DataFolder, $"{data} is not empty: {advice}"), null);
         }
 
         if (DataFolder.Open(data, out var folder) is { } fault)
@@ -84,7 +81,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         using var unfinished = new UnfinishedFolder(data, existed);
         using (folder)
         {
-            var restored = await BuildFolderAsync(chain, folder!);
+            var marker = Path.Combine(data, DataFolder.UnfinishedRestoreName);
+            await File.WriteAllBytesAsync(marker, []);
+            var restored = await BuildFolderAsync(chain, location, folder!);
             var site = RestoredSite.Finish(data, StorePointer.First.Folder, restored.Identity, ReplacesSite);
             restored = restored with { Site = site, Subscriptions = CountSubscriptions(data) };
 
@@ -95,6 +94,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             await audit.RecordAsync(AuditAction.OfUser("restore", json => WriteAuditDetails(json, restored)));
 
             // The identity is written last. Only with it can a node start on the folder.
+            DirectoryEntries.Delete(marker);
             fault = folder!.Claim(restored.Identity, SpecifiedOptions.All);
             if (fault is null)
             {
@@ -105,7 +105,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
     }
 
-    private async Task<Restored> BuildFolderAsync(BackupChain chain, DataFolder folder)
+    private async Task<Restored> BuildFolderAsync(BackupChain chain, BackupLocation location, DataFolder folder)
     {
         var disk = LocalDisk.Instance;
 
@@ -123,11 +123,23 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var tables = RestoredReplicas.Gather(chain, rowsFolder, position.Revision);
         MoveLeaderlessRowsForImport(rowsFolder, folder.Path);
 
-        // 3. Keep the new cluster from repeating the old one's numbers. Fences and lease ids derive from revisions: if
+        // 3. Repeat the revocations that came after the target.
+        var access = RestoredAccess.Of(rowsFolder);
+        if (access is not null)
+        {
+            await new LaterBackups(access, Path.Combine(folder.Path, "later"), location.Warn).ReadAsync(
+                chain,
+                location
+            );
+        }
+
+        var (start, stateVersion) = access?.Store(rowsFolder, last.StateVersion) ?? (position, last.StateVersion);
+
+        // 4. Keep the new cluster from repeating the old one's numbers. Fences and lease ids derive from revisions: if
         // the backup ends at revision 100, the old cluster may have given out the fence 150. "start" is the position of
         // the rows after this step.
         var raises = SkipsRevisions || (RaisesRevision ?? last.EtcdClients);
-        var (start, stateVersion, now) = (position, last.StateVersion, TimeProvider.System.GetUtcNow());
+        var now = TimeProvider.System.GetUtcNow();
         if (SkipsRevisions)
         {
             start = RevisionRaise.SkipRevisions(rowsFolder, last.EtcdClients, now);
@@ -146,7 +158,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             stateVersion = Math.Max(stateVersion, EntryFormats.OfLeaseCheckpoints);
         }
 
-        // 4. Write Raft's files: the term, an empty log, the pointer to the rows, and the members.
+        // 5. Write Raft's files: the term, an empty log, the pointer to the rows, and the members.
         await CreateLogAsync(log, start, last.CurrentTerm);
         var pointer = new StorePointer(
             StorePointer.First.Folder,
@@ -168,6 +180,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         {
             Leaderless = tables.FindAll(table => !postponedTables.Contains(table.Name)),
             PostponedTables = postponedTables,
+            Access = access,
         };
     }
 
@@ -275,6 +288,9 @@ internal sealed record Restored(AppliedPosition Position, NodeIdentity Identity,
     public RestoredSite? Site { get; init; }
 
     public long Subscriptions { get; init; }
+
+    /// <summary>The access that was taken away; null if the restored rows have no tokens, roles or issuers.</summary>
+    public RestoredAccess? Access { get; init; }
 
     public IReadOnlyList<RestoredTable> Leaderless { get; init; } = [];
 

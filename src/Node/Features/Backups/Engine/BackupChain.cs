@@ -97,13 +97,13 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
 
     /// <summary>Reads and checks the files, without assembling a store.</summary>
     /// <exception cref="BackupException">A file is damaged.</exception>
-    public void CheckBytes()
+    public void CheckBytes(Action<SystemChange>? onSystemChange = null)
     {
         foreach (var (_, reader) in ReadFiles())
         {
             if (reader.Header.IsIncrement)
             {
-                new IncrementReplay(reader, target: null).Run();
+                new IncrementReplay(reader, target: null) { OnSystemChange = onSystemChange }.Run();
             }
             else
             {

@@ -1,8 +1,14 @@
+using System.Text;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replay;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Backups;
+
+/// <summary>A row of a system table, as a revision has left it.</summary>
+/// <param name="Created">The revision that created the row.</param>
+/// <param name="Value">Null if it was deleted.</param>
+internal sealed record SystemChange(long Revision, string Table, byte[] Key, long Created, byte[]? Value);
 
 /// <summary>
 /// Applies an incremental backup to a store during a restore, or only checks that it is complete. Its records are
@@ -24,6 +30,9 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     private int _offsetInPiece;
     private readonly byte[] _number = new byte[sizeof(long)];
     private StoredOutcomeRecord? _firstReceipt;
+
+    /// <summary>Gets each write and delete in a system table, whether or not the store does.</summary>
+    public Action<SystemChange>? OnSystemChange { get; init; }
 
     /// <summary>
     /// Whether the store already has later log entries than the increment. Some entries make no revision, so another
@@ -196,9 +205,11 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                     var contentType = ReadBytes(ReadByte());
                     var value = ReadBytes(ReadUInt32());
                     store?.Write(operation, table, key, version, contentType, value);
+                    Report(transaction.Revision, table, key, version.Created, value);
                     break;
                 case ChangeOperation.Delete:
                     store?.Remove(table, key);
+                    Report(transaction.Revision, table, key, created: 0, value: null);
                     break;
                 case ChangeOperation.Clear:
                     var end = ReadKey();
@@ -211,6 +222,14 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
         }
 
         store?.Complete();
+    }
+
+    private void Report(long revision, byte[] table, byte[] key, long created, byte[]? value)
+    {
+        if (table is [(byte)'$', ..])
+        {
+            OnSystemChange?.Invoke(new SystemChange(revision, Encoding.UTF8.GetString(table), key, created, value));
+        }
     }
 
     private BackupException Malformed(string what) =>

@@ -1,0 +1,226 @@
+using System.Text;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Archive;
+using RaftCluster.Node.Platform.Faults;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>
+/// Going back in time never gives access back. This class starts with the tokens, roles and issuers of restored rows,
+/// and keeps of each only what all its later versions allow too. So it repeats revocations, but never a grant, which
+/// may be an attacker's. The order of those versions does not matter.
+/// </summary>
+internal sealed class RestoredAccess
+{
+    private static readonly string[] _tables = [SystemTables.Tokens, SystemTables.Roles, SystemTables.Issuers];
+
+    private readonly Dictionary<(string Table, string Name), Credential> _credentials = [];
+
+    // The later rows of $revoked. Without them, 'site check' would copy a revoked token back from another site.
+    private readonly Dictionary<string, byte[]> _revokedAtSite = [];
+    private bool _hasAddedRevision;
+
+    private RestoredAccess(AppliedPosition position) => Position = position;
+
+    /// <summary>The position to which the rows were restored.</summary>
+    public AppliedPosition Position { get; }
+
+    /// <summary>The last revision and time up to which no change of access was missed.</summary>
+    public (long Revision, DateTimeOffset Time) KnownUpTo { get; set; }
+
+    /// <summary>Reads restored rows. Returns null if they give nobody access.</summary>
+    public static RestoredAccess? Of(string folder)
+    {
+        using var store = RowStore.Open(folder);
+        using var rows = store.Read();
+        var access = new RestoredAccess(rows.Position);
+        foreach (var table in _tables)
+        {
+            foreach (var row in rows.Range(table, KeyRange.All, rows.Position.Revision))
+            {
+                var name = Encoding.UTF8.GetString(row.Key.Span);
+                access._credentials[(table, name)] = new Credential(row.Created, row.Value.ToArray());
+            }
+        }
+
+        return access._credentials.Count > 0 ? access : null;
+    }
+
+    /// <summary>Takes away what a later change has taken away.</summary>
+    public void Observe(SystemChange later)
+    {
+        if (later.Revision <= Position.Revision)
+        {
+            return;
+        }
+
+        var name = Encoding.UTF8.GetString(later.Key);
+        if (later.Table == SystemTables.Revoked)
+        {
+            _revokedAtSite.Remove(name);
+            if (later.Value is not null)
+            {
+                _revokedAtSite[name] = later.Value;
+            }
+        }
+        else if (_credentials.GetValueOrDefault((later.Table, name)) is { Value: { } value } own)
+        {
+            own.Lose(
+                later switch
+                {
+                    _ when later.Value is null || later.Created != own.Created => Reduction.Removal("it was deleted"),
+                    { Table: SystemTables.Tokens } => ReducedRights.OfToken(value, later.Value),
+                    { Table: SystemTables.Roles } => ReducedRights.OfRole(value, later.Value),
+                    _ => ReducedIssuer.Of(value, later.Value),
+                }
+            );
+        }
+    }
+
+    /// <summary>Takes away what later rows of the same history lack.</summary>
+    public void Observe(IRowReader later)
+    {
+        var revision = later.Position.Revision;
+        foreach (var (table, name) in _credentials.Keys)
+        {
+            var key = Encoding.UTF8.GetBytes(name);
+            var row = later.Get(table, key, revision);
+            Observe(new SystemChange(revision, table, key, row?.Created ?? 0, row?.Value.ToArray()));
+        }
+
+        foreach (var row in later.Range(SystemTables.Revoked, KeyRange.All, revision))
+        {
+            if (row.Revision > Position.Revision)
+            {
+                _revokedAtSite[Encoding.UTF8.GetString(row.Key.Span)] = row.Value.ToArray();
+            }
+        }
+    }
+
+    /// <summary>Applies the reductions to the restored rows, as one more entry.</summary>
+    /// <returns>The position of the rows, and the state version that they need now.</returns>
+    public (AppliedPosition Position, int StateVersion) Store(string folder, int stateVersion)
+    {
+        // From this format on, the state machine itself records a revocation for the other sites.
+        var recordsAtSite = stateVersion >= EntryFormats.OfHandovers;
+        var format = Reduced
+            .Select(one => one.Value.Format)
+            .Append(recordsAtSite ? EntryFormats.OfHandovers : EntryFormats.OfTransactions)
+            .Max();
+        var changes = Reduced
+            .Select(one => ChangeOf(one.Key.Table, one.Key.Name, one.Value.Value))
+            .Concat(
+                recordsAtSite ? _revokedAtSite.Select(one => ChangeOf(SystemTables.Revoked, one.Key, one.Value)) : []
+            );
+        byte[][] transactions =
+        [
+            .. from ofTable in changes.GroupBy(change => change.Table)
+            from some in ofTable.Chunk(Transaction.MaximumOperations)
+            select EntryCodec.EncodeTransactionWithFormat(format, Transaction.Of(some)),
+        ];
+        if (transactions is [])
+        {
+            return (Position, stateVersion);
+        }
+
+        using var rows = RowStore.Open(folder);
+        RevisionRaise.Apply(rows, transactions);
+        _hasAddedRevision = true;
+        var isRecorded = format >= BackupHeader.FirstRecordedStateVersion;
+        return (rows.Applied, isRecorded ? Math.Max(stateVersion, format) : stateVersion);
+    }
+
+    public void Print(TextWriter output)
+    {
+        if (_hasAddedRevision)
+        {
+            // 'raftctl undo' reads the first and the last word of this line.
+            output.WriteLine($"repeated   the revocations and reductions of rights after revision {Position.Revision}");
+        }
+
+        foreach (var ((table, name), credential) in Reduced)
+        {
+            // The table $tokens has tokens.
+            output.WriteLine(
+                $"{(credential.Value is null ? "revoked" : "reduced")}    {table[1..^1]} {OneLine.Of(name)}: "
+                    + string.Join("; ", credential.Reasons)
+            );
+        }
+
+        output.WriteLine(
+            $"access     revocations are known up to revision {KnownUpTo.Revision}, "
+                + $"{RestorableRange.Format(KnownUpTo.Time)}: repeat any later one before clients connect"
+        );
+        if (Reduced.Any())
+        {
+            output.WriteLine(
+                "Later tokens, secrets and grants are not restored. The tokens of --admin-token-file always work: use "
+                    + "one to give access again, for example with 'raftctl token create'."
+            );
+        }
+    }
+
+    private IEnumerable<KeyValuePair<(string Table, string Name), Credential>> Reduced =>
+        _credentials.Where(one => one.Value.Reasons.Length > 0);
+
+    private static Operation ChangeOf(string table, string name, byte[]? value) =>
+        value is null
+            ? new Operation.Delete(table, Encoding.UTF8.GetBytes(name))
+            : new Operation.Put(table, Encoding.UTF8.GetBytes(name), value, SystemTables.ContentType);
+
+    /// <summary>A token, a role or an issuer.</summary>
+    private sealed class Credential(long created, byte[] restored)
+    {
+        /// <summary>The revision that created its row. A row with another one has only the same name.</summary>
+        public long Created => created;
+
+        /// <summary>What is left of its row; null if it is revoked.</summary>
+        public byte[]? Value { get; private set; } = restored;
+
+        public byte Format { get; private set; }
+
+        public string[] Reasons { get; private set; } = [];
+
+        public void Lose(Reduction reduction)
+        {
+            if (reduction.Reasons.Count > 0)
+            {
+                (Value, Format) = (reduction.Value, reduction.Format);
+                Reasons = [.. Value is null ? reduction.Reasons : Reasons.Union(reduction.Reasons)];
+            }
+        }
+    }
+}
+
+/// <summary>What is left of a token, a role or an issuer after a later version of it.</summary>
+/// <param name="Value">Its row; null if nothing is left.</param>
+/// <param name="Reasons">What it has lost, for the operator; empty if nothing.</param>
+/// <param name="Format">The oldest entry format whose readers understand the row.</param>
+internal sealed record Reduction(byte[]? Value, IReadOnlyList<string> Reasons, byte Format = 0)
+{
+    public static Reduction Removal(string reason) => new(Value: null, [reason]);
+
+    /// <summary>The reasons that apply.</summary>
+    public static string[] Where(params (bool Applies, string Reason)[] losses) =>
+        [.. losses.Where(loss => loss.Applies).Select(loss => loss.Reason)];
+
+    /// <summary>The parts of some scopes that later ones cover too. No scopes at all stand for every row.</summary>
+    /// <returns>Null if they have no row in common.</returns>
+    public static T[]? CommonScopes<T>(T[] own, T[] later, Func<T, T, bool> covers)
+    {
+        if (own is [] || later is [])
+        {
+            return [.. own, .. later];
+        }
+
+        T[] common =
+        [
+            .. own.SelectMany(scope =>
+                later.Any(wide => covers(wide, scope)) ? [scope] : later.Where(narrow => covers(scope, narrow))
+            ),
+        ];
+        return common is [] ? null : common;
+    }
+}
