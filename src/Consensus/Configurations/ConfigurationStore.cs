@@ -260,7 +260,7 @@ internal sealed class ConfigurationStore
 
     /// <summary>
     /// Called before the node gives up its log, which may be unreadable. The newest configuration that is certainly
-    /// committed becomes the first. Otherwise the node would return to its initial members, and reject the present ones.
+    /// committed becomes the first. Otherwise the node would return to its initial members, and reject the others.
     /// </summary>
     /// <param name="applied">Entries that the node has applied.</param>
     public void KeepCommitted((long Index, long Term)[] applied, ConfigurationMarker marker)

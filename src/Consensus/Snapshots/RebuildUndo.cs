@@ -89,7 +89,7 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
                 '\n',
                 from folder in folders.Aside.Folders.Append(Log).Append(Path.Combine(folders.Data, former.Folder))
                 where Directory.Exists(folder)
-                from file in new DirectoryInfo(folder).GetFiles()
+                from file in LocalDisk.Guard("listing", folder, () => new DirectoryInfo(folder).GetFiles())
                 where folder != Log || Path.GetExtension(file.Name) == ".log"
                 orderby file.FullName
                 select $"{file.FullName} {file.Length} {file.LastWriteTimeUtc.Ticks}"

@@ -273,7 +273,7 @@ internal sealed partial class NodeHost(
             // Stop the watchdog's heartbeats. If the shutdown hangs, the service manager's stop timeout ends it.
             await watchdog.DisposeAsync();
             var joinsAgain = options.Replica && removed is not null;
-            var startsAgain = removed is null && !stop.Token.IsCancellationRequested;
+            var startsAgain = removed is null && replica is null && !stop.Requested.IsCompleted;
             if (!joinsAgain && !startsAgain)
             {
                 supervisor.Stopping(removed ?? "handing over leadership, and finishing requests in progress");

@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Host;
 /// <summary>The process around a <see cref="NodeHost"/>: signals, logging, the data folder and the exit code.</summary>
 internal static partial class NodeProcess
 {
-    /// <summary>Ends a run after which the node opens its files again. The process never exits with this code.</summary>
+    /// <summary>Ends a run after which the node opens its files again. No process exits with this code.</summary>
     public static StartFault FileIsBack { get; } = new(Code: -1, Message: "");
 
     /// <summary>Runs a node until it is told to stop.</summary>

@@ -58,8 +58,8 @@ internal static class BackupNodes
             {
                 return (
                     [],
-                    $"there is no leader, and no node has the best copy: {status.Node} has applied the most writes, but "
-                        + $"the Raft log of {other.Node} has entries that {status.Node} lacks"
+                    $"there is no leader, and no node has the best copy: {status.Node} has applied the most writes, "
+                        + $"but the Raft log of {other.Node} has entries that {status.Node} lacks"
                 );
             }
 

@@ -195,7 +195,7 @@ internal static class ScratchNode
         {
             isMissing |= line == $"missing    {table}";
 
-            // The revocations that a restore repeats make a revision, which the live cluster has used for another write.
+            // Repeated revocations make a revision, which the live cluster has used for another write.
             if (line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is ["repeated", .., var last])
             {
                 revision = long.Parse(last, CultureInfo.InvariantCulture);

@@ -32,7 +32,7 @@ internal static partial class BackupCommand
                      them, and compares position and state hash with what the files say; --quick verifies only the checksums
                      --all first verifies the checksums of every file of an archive, also of those that a restore skips
           restore    verifies and restores into a new data directory, for the first node of a new cluster
-                     with a new id and the next epoch; it repeats the revocations that later backups in the same place have
+                     with a new id and the next epoch; it repeats the revocations in later backups of the same place
 
         rows prints the rows of leaderless tables, for 'raftctl backup load'. --rows-later leaves those of sharded
         tables out of a restore.

@@ -132,7 +132,7 @@ internal static class ReducedIssuer
             return null;
         }
 
-        // Only a rule that writes some rows has these settings. One that writes all rows allows leases, and has no quota.
+        // Only a rule that writes some rows has these settings. One for all rows allows leases, and has no quota.
         var writesSome = right == Right.Write && scopes is not [];
         var leases = writesSome && (own.On.IsEmpty || own.AllowsLeases) && (later.On.IsEmpty || later.AllowsLeases);
         var maxBytes = writesSome ? ReducedRights.Lower(own.MaxBytes, later.MaxBytes) : null;
