@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.EndToEnd;
 public sealed class ReadReplicaRecoveryTests : ClusterTests
 {
     [Fact]
-    public async Task Replica_is_not_recovered_and_ends_with_its_history()
+    public async Task Replica_loses_no_leaderless_row_and_ends_with_its_history()
     {
         var leader = await Cluster.LeaderAsync();
         var stale = Cluster.Others(leader).First();
@@ -23,8 +23,12 @@ public sealed class ReadReplicaRecoveryTests : ClusterTests
         );
         await Task.WhenAll(Cluster.Others(stale).Append(stopped).Select(node => node.KillAsync()));
 
-        var both = await RecoverAsync($"{stale.Settings.Data},{stopped.Settings.Data}");
-        Assert.Contains("as a read replica it lacks", both.Error, StringComparison.Ordinal);
+        // Without --i-accept-data-loss it only shows that the voter's leaderless row would be merged.
+        var both = await RaftctlRun.OfAsync(
+            Cluster.Nodes,
+            ["recover", "--data", $"{stale.Settings.Data},{stopped.Settings.Data}"]
+        );
+        Assert.Contains("leaderless 1 of its rows", both.Succeeds().Out, StringComparison.Ordinal);
 
         (await RecoverAsync(stale.Settings.Data)).Succeeds();
         await using var recovered = new NodeProcess(stale.Settings with { Members = null });

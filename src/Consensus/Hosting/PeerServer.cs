@@ -355,7 +355,9 @@ internal sealed partial class PeerServer(
                 $"{identity.NodeId} speaks {identity.Protocols}, but {hello.From} speaks {hello.Protocols}: only "
                     + "nodes of consecutive releases are sure to be compatible; see docs/operate/upgrade.md",
             _ when hello.ClusterId != identity.ClusterId =>
-                $"{identity.NodeId} belongs to cluster {identity.ClusterId:x16}, not {hello.ClusterId:x16}",
+                $"{identity.NodeId} belongs to cluster {identity.ClusterId:x16}, not {hello.ClusterId:x16}. If one "
+                    + "of them was restored or recovered, restart each node of the other with --join, and with a new "
+                    + "data directory if its own has data (docs/operate/backup.md)",
             _ when hello.To != identity.NodeId => $"this address belongs to {identity.NodeId}, not {hello.To}",
             _ when hello.HistorySpan.Contradicts(identity.HistorySpan()) => ExclusionMessages.TwoHistories(
                 identity.NodeId,

@@ -9,8 +9,9 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Host;
 
 /// <summary>
-/// The startup of a node with <c>--join</c>, before it opens its data. <c>NodeProcess</c> calls one or two of these:
+/// What a node asks other nodes before it opens its data. <c>NodeProcess</c> calls some of these:
 /// - <see cref="FindAsync"/>, for an empty folder and <c>--members</c>: does the cluster exist already?
+/// - <see cref="FindSuccessorAsync"/>, for a folder without data: was the cluster restored or recovered?
 /// - <see cref="RunAsync"/>, for an empty folder: asks a member to add this node, and stores the list of members.
 /// - <see cref="CheckAsync"/>, for a folder with data: does it belong to the cluster at that address?
 /// - <see cref="RejoinAsync"/>, for a read replica's folder with data: makes it a member again.
@@ -135,7 +136,8 @@ internal static partial class ClusterJoin
             {
                 var lists = await ListAllAsync(client, urls, stop);
                 var url = lists.Find(list => list.Members.ClusterId == folder.Identity.ClusterId).Url;
-                var foreign = CheckCluster(options, folder, lists.FindAll(list => options.Join.Contains(list.Url)));
+                var atJoin = lists.FindAll(list => options.Join.Contains(list.Url));
+                var foreign = await CheckClusterAsync(options, folder, client, voters, atJoin, log);
                 if (foreign is not null || (url is null && !wasRemoved))
                 {
                     return foreign;
@@ -269,17 +271,6 @@ internal static partial class ClusterJoin
             && token.ClusterId != options.ClusterId
         );
 
-    /// <summary>
-    /// Checks that an existing data folder belongs to the cluster named by <c>--join</c>. If that address is
-    /// unreachable the node starts anyway, because the folder has its own cluster's members.
-    /// </summary>
-    /// <returns>Why it must not be used; null when it may.</returns>
-    public static async Task<StartFault?> CheckAsync(NodeOptions options, DataFolder folder)
-    {
-        using var client = new MembersClient(options.Security, known: static () => []);
-        return CheckCluster(options, folder, await ListAllAsync(client, options.Join, CancellationToken.None));
-    }
-
     /// <inheritdoc cref="ConsensusOptions.IdentifyAtJoin"/>
     public static IEnumerable<Task<Member?>> Identify(NodeOptions options, ClusterConfiguration known) =>
         options
@@ -289,21 +280,6 @@ internal static partial class ClusterJoin
                 using var client = new MembersClient(options.Security, () => known.Members.Select(one => one.Member));
                 return await client.IdentifyAsync(url, options.ClusterId, _checkTimeout);
             });
-
-    /// <summary>One node of the right cluster suffices, because another cluster may reuse a former address.</summary>
-    private static StartFault? CheckCluster(
-        NodeOptions options,
-        DataFolder folder,
-        List<(Uri Url, MembersBody Members)> lists
-    ) =>
-        !options.IsMostOfJoin(lists.Count) || lists.Exists(list => list.Members.ClusterId == folder.Identity.ClusterId)
-            ? null
-            : new StartFault(
-                ExitCode.DataFolder,
-                $"data directory {folder.Path} belongs to cluster {folder.Identity.ClusterId}, and the one to join "
-                    + $"is {lists[0].Members.ClusterId}: name another directory, or remove this one if nothing was "
-                    + "ever written to it"
-            );
 
     private static StartFault? StoreMembership(NodeOptions options, DataFolder folder, MembersBody members)
     {

@@ -93,7 +93,7 @@ internal sealed partial class NodeHost(
             }
 
             options = StartChecks.WithKnownAddresses(options, storage, folder.Identity);
-            if (StartChecks.ListenFault(options) is { } listenFault)
+            if (ProtectionChecks.ListenFault(options, folder) is { } listenFault)
             {
                 return listenFault;
             }

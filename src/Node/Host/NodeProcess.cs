@@ -185,13 +185,23 @@ internal static partial class NodeProcess
             }
         }
 
+        if (await ClusterJoin.FindSuccessorAsync(options, folder) is { } successor)
+        {
+            folder.Disclaim();
+            options = options with { Join = [successor], Members = [] };
+        }
+
         if (folder.IsNew && !options.Join.IsEmpty)
         {
             return await JoinOrFoundAsync(options, folder, stop, log, time);
         }
 
         // There is nothing to join: the folder has a cluster already, or the node starts a new one.
-        if (folder.Claim(NodeIdentity.Of(options), options.Specified) is { } fault)
+        var wasNew = folder.IsNew;
+        var fault =
+            folder.Claim(NodeIdentity.Of(options), options.Specified)
+            ?? (wasNew ? null : ProtectionChecks.DropFault(options, folder, log));
+        if (fault is not null)
         {
             return fault;
         }
@@ -210,7 +220,7 @@ internal static partial class NodeProcess
 
         // With --join and no list of members, check that the folder belongs to the cluster at that address.
         var hasOnlyJoin = !options.Join.IsEmpty && options.Members.IsEmpty;
-        return hasOnlyJoin ? await ClusterJoin.CheckAsync(options, folder) : null;
+        return hasOnlyJoin ? await ClusterJoin.CheckAsync(WithIdentity(options, folder.Identity), folder, log) : null;
     }
 
     /// <summary>

@@ -30,44 +30,14 @@ internal static partial class StartChecks
     public static NodeOptions WithKnownAddresses(NodeOptions options, NodeStorage storage, NodeIdentity identity)
     {
         // A node that began with an empty directory may be replaying the addresses that it had before a move.
-        var member = storage.IsNew ? null : storage.Newest.Configuration.Find(options.Node)?.Member;
-        var http = options.Http;
-        var peer = options.Peer;
-        if (member is not null)
-        {
-            http = options.Specified.Http ? http : member.Url;
-            peer = options.Specified.Peer ? peer : member.Peer;
-        }
-        else
-        {
-            // This node wrote the identity's addresses itself, so the parsers' errors are not checked.
-            if (!options.Specified.Http)
-            {
-                _ = Addresses.ReadUrl(identity.Http, out http);
-            }
-
-            if (!options.Specified.Peer)
-            {
-                _ = Addresses.ReadPeer(identity.Peer, out peer);
-            }
-        }
-
+        var stored = identity.SelfIn(storage.IsNew ? null : storage.Newest.Configuration);
         return options with
         {
             // Correct the scheme, because the stored address may be from before TLS was turned on or off.
-            Http = options.Security.AddressOf(http),
-            Peer = peer,
+            Http = options.Security.AddressOf(options.Specified.Http ? options.Http : stored.Url),
+            Peer = options.Specified.Peer ? options.Peer : stored.Peer,
         };
     }
-
-    /// <summary>
-    /// Checks that the node has an address to listen on. Its advertised address may be a host name, which does not give
-    /// one.
-    /// </summary>
-    public static StartFault? ListenFault(NodeOptions options) =>
-        Addresses.CheckListen(options.Http, options.Peer, options.Listen) is { } error
-            ? new StartFault(ExitCode.Usage, error)
-            : null;
 
     private static StartFault? CheckNotRemoved(NodeStorage storage, NodeOptions options, DataFolder folder)
     {

@@ -30,11 +30,15 @@ internal sealed class HostedNode : IAsyncDisposable
             .. backups,
             .. $"--node {self.Id} --http {Url} --peer {self.Peer} --log-level none {more}".Trim().Split(' '),
         ];
-        var read = OptionReader.Read(arguments, new Dictionary<string, string>());
-        var options = Assert.IsType<OptionsResult.Valid>(read).Options;
-        _running = Task.Run(() =>
-            NodeProcess.RunAsync(options, _stop, _ => faults?.BeginNode(self.Url.Authority), TimeProvider.System)
-        );
+        _running = RunAsync(faults, arguments);
+    }
+
+    /// <summary>Runs a whole command line, whose node is expected at the address of <paramref name="self"/>.</summary>
+    public HostedNode(Member self, string[] arguments, HttpMessageHandler? handler = null)
+    {
+        Self = self;
+        _http = new HttpClient(handler ?? new SocketsHttpHandler()) { BaseAddress = self.Url };
+        _running = RunAsync(faults: null, [.. arguments, "--log-level", "none"]);
     }
 
     public Member Self { get; }
@@ -87,5 +91,14 @@ internal sealed class HostedNode : IAsyncDisposable
         _http.Dispose();
         _stop.Dispose();
         _folder.Dispose();
+    }
+
+    private Task<int> RunAsync(TaskFaults? faults, string[] arguments)
+    {
+        var read = OptionReader.Read(arguments, new Dictionary<string, string>());
+        var options = Assert.IsType<OptionsResult.Valid>(read).Options;
+        return Task.Run(() =>
+            NodeProcess.RunAsync(options, _stop, _ => faults?.BeginNode(Self.Url.Authority), TimeProvider.System)
+        );
     }
 }

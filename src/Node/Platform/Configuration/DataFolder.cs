@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Shared;
@@ -142,6 +143,30 @@ public sealed class DataFolder : IDisposable
             return Unusable(Path, unusable);
         }
     }
+
+    /// <summary>Stores how the claimed folder is protected, if that has changed.</summary>
+    /// <returns>Why it can't be stored; null on success.</returns>
+    internal StartFault? Record(LastStart start)
+    {
+        try
+        {
+            if (Identity.LastStart != start)
+            {
+                _identity = Identity with { LastStart = start };
+                _identityFile = _identity.ToJson();
+                SmallFile.Replace(LocalDisk.Instance, PathOf(IdentityName), _identityFile);
+            }
+
+            return null;
+        }
+        catch (DiskException failed)
+        {
+            return new StartFault(LogFaults.CodeOf(failed), OneLine.Of(failed));
+        }
+    }
+
+    /// <summary>Lets the next claim replace the identity of a folder that has no data.</summary>
+    internal void Disclaim() => _identity = null;
 
     /// <summary>Writes the identity file again if it has changed since the claim, and returns whether it did.</summary>
     internal bool RestoreIdentity()

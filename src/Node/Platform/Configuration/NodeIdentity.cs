@@ -52,6 +52,10 @@ public sealed record NodeIdentity
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Replica { get; init; }
 
+    /// <summary>Null before the first start, and if only a release before 0.8.0 has run the folder.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public LastStart? LastStart { get; init; }
+
     /// <summary>The identity that a node with these options has when it is new.</summary>
     public static NodeIdentity Of(NodeOptions options) =>
         new()
@@ -89,6 +93,15 @@ public sealed record NodeIdentity
                 $"belongs to cluster {stored.ClusterId}, not to {ClusterId}",
             _ => null,
         };
+
+    /// <summary>The node with its stored addresses: those among the members, or else those of this file.</summary>
+    internal Member SelfIn(ClusterConfiguration? members)
+    {
+        // A node wrote these addresses itself, so the parsers' errors are not checked.
+        _ = Addresses.ReadUrl(Http, out var url);
+        _ = Addresses.ReadPeer(Peer, out var peer);
+        return members?.Find(Node)?.Member ?? new Member(Node, url, peer);
+    }
 
     /// <summary>Whether the cluster's id or a member can't be parsed, although the format is this release's.</summary>
     internal bool IsMalformed()

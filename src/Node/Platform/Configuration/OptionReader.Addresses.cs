@@ -181,14 +181,13 @@ public sealed partial class OptionReader
     {
         if (!IPAddress.IsLoopback(address))
         {
-            AddError(
-                name,
-                $"{address} is not loopback: anyone who reaches it could read and write everything, "
-                    + $"so it requires --tls-cert and --admin-token-file, "
-                    + $"{(IsSpecified("tls-optional") ? "without --tls-optional, " : "")}or --insecure"
-            );
+            AddError(name, $"{address} {NotLoopback(IsSpecified("tls-optional"))}");
         }
     }
+
+    internal static string NotLoopback(bool isTlsOptional) =>
+        "is not loopback: anyone who reaches it could read and write everything, so it requires --tls-cert and "
+        + $"--admin-token-file, {(isTlsOptional ? "without --tls-optional, " : "")}or --insecure";
 
     /// <summary>Reads a comma-separated list of host names, in which <c>*</c> means any host.</summary>
     private ImmutableArray<string> ReadHosts(string name)

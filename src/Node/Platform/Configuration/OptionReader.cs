@@ -159,11 +159,8 @@ public sealed partial class OptionReader
     private void CheckCombinations(NodeOptions options)
     {
         // A node may listen beyond loopback only with --insecure, or if it requires TLS and authenticates its clients,
-        // by certificates or by tokens.
-        var isSecured =
-            options.Tls is { IsOptional: false } tls
-            && (tls.IsClientRequired || IsSpecified("admin-token-file") || IsSpecified("join-token-file"));
-        CheckListen(options.Http, options.Peer, options.Listen, allowsRemote: options.Insecure || isSecured);
+        // by certificates or by tokens. The host repeats this check once it has filled in the stored addresses.
+        CheckListen(options.Http, options.Peer, options.Listen, LastStart.Of(options).AllowsRemote);
 
         // Three heartbeats must fit into the election timeout, so that a lost one causes no election. Skip this after
         // an error, because one of the two durations may then be a default in place of an invalid value.
@@ -287,17 +284,22 @@ public sealed partial class OptionReader
             return false;
         }
 
-        switch (specified.Text.ToUpperInvariant())
+        var isOn = ParseSwitch(specified.Text);
+        if (isOn is null)
         {
-            case "TRUE" or "1" or "YES" or "ON":
-                return true;
-            case "FALSE" or "0" or "NO" or "OFF":
-                return false;
-            default:
-                AddError(name, $"'{specified.Text}' is neither true nor false");
-                return false;
+            AddError(name, $"'{specified.Text}' is neither true nor false");
         }
+
+        return isOn ?? false;
     }
+
+    internal static bool? ParseSwitch(string text) =>
+        text.ToUpperInvariant() switch
+        {
+            "TRUE" or "1" or "YES" or "ON" => true,
+            "FALSE" or "0" or "NO" or "OFF" => false,
+            _ => null,
+        };
 
     private TimeSpan? ReadDuration(TimeOptionAttribute option)
     {

@@ -252,6 +252,17 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             Http = Http,
             Peer = Peer,
             Members = [$"{Node}={Http}/{Peer}"],
+            LastStart = ProtectionOf(backup),
+        };
+
+    /// <summary>The restored data needs the protection that it had, and TLS if its new address says so.</summary>
+    private LastStart ProtectionOf(BackupHeader backup) =>
+        (backup.RequiresClientCertificates ? new LastStart().WithTls() : LastStart.At(new Uri(Http))) with
+        {
+            TlsClientCa = backup.RequiresClientCertificates ? LastStart.UnknownPath : null,
+            TlsClientRequired = backup.RequiresClientCertificates,
+            AdminTokenFile = backup.RequiresTokens ? LastStart.UnknownPath : null,
+            Production = backup.Production,
         };
 
     private static void WriteAuditDetails(Utf8JsonWriter json, Restored restored)

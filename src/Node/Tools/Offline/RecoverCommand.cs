@@ -2,7 +2,6 @@ using System.Globalization;
 using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -28,6 +27,7 @@ internal static class RecoverCommand
         With it, the directory with the newest log becomes the only member of a new cluster, in the next epoch.
         ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Their number is unknown.
         Where that directory is corrupt, entries and rows come from the others, and from what a rebuild quarantined.
+        The rows of leaderless tables are merged from all directories. Only the chosen directory is changed.
         --skip-entry leaves out a log entry that no node can apply, and keeps all others. A node logs it as it exits.
         Its revisions remain, but are empty. N:COUNT specifies how many it had, if the later entries don't show that.
         --accept-empty-tables continues even if leaderless tables that were created after that entry would start empty.
@@ -174,7 +174,7 @@ internal static class RecoverCommand
             );
         }
 
-        foreach (var warning in WarningsOf(recovery.Trial!))
+        foreach (var warning in WarningsOf(recovery.Trial!).Concat(recovery.Replicas!.Warnings))
         {
             error.WriteLine($"raftcluster-node: WARNING: {warning}");
         }
@@ -191,10 +191,24 @@ internal static class RecoverCommand
             return ExitCode.Ok;
         }
 
-        if (recovery.Run(TimeProvider.System.GetUtcNow(), out var identity) is { } problem)
+        NodeIdentity? identity;
+        try
         {
-            error.WriteLine($"raftcluster-node: {problem.Message}");
-            return problem.Code;
+            if (recovery.Run(TimeProvider.System.GetUtcNow(), out identity) is { } problem)
+            {
+                error.WriteLine($"raftcluster-node: {problem.Message}");
+                return problem.Code;
+            }
+        }
+        finally
+        {
+            if (!FolderOwner.TryHandOver(recovery.Newest!.Path))
+            {
+                error.WriteLine(
+                    $"raftcluster-node: WARNING: some files in {recovery.Newest.Path} belong to root: give them to "
+                        + "the directory's owner before you start the node"
+                );
+            }
         }
 
         WriteJsonIfRequested(output, asJson, recovery, done: true);
@@ -263,25 +277,25 @@ internal static class RecoverCommand
 
         output.WriteLine($"The old files are kept in {Path.Combine(folder.Path, $"before-epoch-{identity.Epoch}")}.");
         output.WriteLine("NEVER START A NODE ON THE OTHER OLD DIRECTORIES AGAIN: they belong to the old cluster.");
+        output.WriteLine("KEEP THEM until you have checked the new cluster and backed it up.");
 
-        if (folder.Identity is { Replica: true })
-        {
-            output.WriteLine("This was a read replica, so it has no rows of leaderless tables.");
-        }
         // This subfolder exists if the node has a replica of tables without a leader.
-        else if (Directory.Exists(Path.Combine(folder.Path, LocalReplica.FolderName)))
+        if (Directory.Exists(Path.Combine(folder.Path, LocalReplica.FolderName)))
         {
             output.WriteLine(
-                "IF TABLES ARE SHARDED, KEEP THE OLD 'leaderless' DIRECTORIES: those have rows that this node "
-                    + "lacks.\n"
-                    + "Move each into the new directory of a node of the same name before it joins, and then run\n"
-                    + "'raftctl placement resume'."
+                "Of leaderless tables, this node has only the rows of the directories that were named here.\n"
+                    + "Copy each other node's 'leaderless' directory into its new data directory before it joins under "
+                    + "its old name.\nIf tables are sharded, then run 'raftctl placement resume'."
             );
             output.WriteLine("In leaderless tables, a deleted row reappears if only the lost disks had its delete.");
         }
+        else if (folder.Identity is { Replica: true })
+        {
+            output.WriteLine("This was a read replica, so it has no rows of leaderless tables.");
+        }
 
-        output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {PathText.Quote(folder.Path)}");
-        output.WriteLine(RestoreReport.HowToAddNodes);
+        StartCommands.Print(output, folder.Path, identity);
+        output.WriteLine("Run the first node as the directory's owner.");
         if (recovery.Site is { } site)
         {
             output.WriteLine(site.Describe());

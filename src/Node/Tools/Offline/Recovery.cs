@@ -66,6 +66,9 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     /// <summary>The result of <see cref="Rehearse"/>; null unless that has succeeded.</summary>
     public RecoveryTrial? Trial { get; private set; }
 
+    /// <summary>The leaderless rows of all folders; null unless <see cref="Rehearse"/> has succeeded.</summary>
+    public ReplicaMerge? Replicas { get; private set; }
+
     public ImmutableArray<SurvivingFolder> Folders => folders;
 
     /// <summary>The usable folder with the newest log; null if none is usable.</summary>
@@ -120,7 +123,13 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
                     $"the new cluster would be empty, while {fuller.Path} holds more: restore a backup instead";
             }
 
-            Trial = rejection is null ? _trial : null;
+            if (rejection is null)
+            {
+                var replicas = new ReplicaMerge(chosen, HistoryIdOf(chosen), _trial.Replicas);
+                replicas.RunAsync(folders).GetAwaiter().GetResult();
+                (Trial, Replicas) = (_trial, replicas);
+            }
+
             break;
         }
 
@@ -154,13 +163,6 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             return $"these directories belong to different clusters: {string.Join("; ", clusters)}{advice}";
         }
 
-        if (Newest.Identity is { Replica: true } && folders.FirstOrDefault(HasLeaderlessRows) is { } voter)
-        {
-            return $"{Newest.Path} has the newest log, but as a read replica it lacks the leaderless tables that "
-                + $"{voter.Path} has. Leave the read replicas out of --data, which loses the newer entries. To "
-                + "get their rows, recover the replica's directory alone as another cluster, and export them";
-        }
-
         if (KeepsDeadlines && !Writable.At(Newest.Members?.StateVersion ?? 0).LeaseCheckpoints)
         {
             return $"{RestoredDeadlines.Option} needs state version {EntryFormats.OfLeaseCheckpoints}, because an "
@@ -174,8 +176,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
                 + $"{string.Join("; ", folders.Select(DescribeHistory))}";
     }
 
-    private static bool HasLeaderlessRows(SurvivingFolder folder) =>
-        folder.Identity is { Replica: false } && Directory.Exists(Path.Combine(folder.Path, LocalReplica.FolderName));
+    /// <summary>A history's id is its cluster id XOR the random number that the cluster drew at its creation.</summary>
+    private static ulong HistoryIdOf(SurvivingFolder folder) => IdOf(folder.Identity!) ^ (folder.Members?.Nonce ?? 0);
 
     /// <summary>Whether a folder once belonged to the cluster of another. Each attempt adds an epoch.</summary>
     private bool WasRecoveredFromOthers(SurvivingFolder folder) =>
@@ -212,7 +214,9 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             var trial = Trial!;
             var raises = RaisesRevision ?? trial.HasEtcdClients;
             var newRows = trial.ReplacesRows ? KeepRows(chosen, trial) : null;
+            Replicas!.Stage();
             var newIdentity = RewriteIdentity(chosen, now);
+            Replicas.Install(now);
             if (newRows is not null)
             {
                 if (trial.EmptiedTables.Count > 0)
@@ -268,7 +272,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     {
         var disk = LocalDisk.Instance;
         var before = chosen.Identity!;
-        var self = chosen.Members?.Find(before.Node)?.Member ?? MemberAt(before.Node, before.Http, before.Peer);
+        var self = before.SelfIn(chosen.Members);
         var identity = before with
         {
             ClusterId = BackupRestore.NewClusterId(),
@@ -277,19 +281,22 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             Peer = self.Peer.ToString(),
             Members = [Addresses.Format(self)],
             Replica = false,
+            LastStart = before.LastStart ?? AuditedStarts.Last(self, Path.Combine(chosen.Path, AuditLog.FileName)),
         };
         var originalsFolder = SaveOriginals(chosen, identity.Epoch);
         SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), DescribeAsJson(chosen, identity, now));
         SmallFile.Replace(disk, DataFolder.UnfinishedRecoveryOf(chosen.Path, identity.Epoch), []);
 
-        // An ancestry names a former cluster by its history id: its cluster id XOR the random number (Nonce) that it
-        // drew at its creation.
-        var oldHistoryId = IdOf(before) ^ (chosen.Members?.Nonce ?? 0);
-
         // Save the ancestry before the identity. A node with the new id but without the ancestry would treat its
         // replica as another cluster's.
         Ancestry
-            .Of(IdOf(identity), parent: oldHistoryId, chosen.Last.Index, before.Epoch, Ancestry.Load(chosen.Path))
+            .Of(
+                IdOf(identity),
+                parent: HistoryIdOf(chosen),
+                chosen.Last.Index,
+                before.Epoch,
+                Ancestry.Load(chosen.Path)
+            )
             .Save(chosen.Path);
 
         // Write the identity before the rest. With the new cluster id the node can't talk to the old cluster, even if a
@@ -330,11 +337,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
     // There is no node to stop here, so a failure is only thrown to the caller.
     private static Task<NodeStorage> OpenAsync(SurvivingFolder chosen, NodeIdentity identity) =>
-        NodeStorage.OpenAsync(
-            chosen.Path,
-            [MemberAt(identity.Node, identity.Http, identity.Peer)],
-            stop: static (_, _) => { }
-        );
+        NodeStorage.OpenAsync(chosen.Path, [identity.SelfIn(members: null)], stop: static (_, _) => { });
 
     /// <summary>
     /// Ends a rebuild and a drain, because no member is left to rebuild this node from, or to lead in its place.

@@ -60,6 +60,11 @@ internal static class RecoveryReport
                 }
             }
 
+            if (recovery.Replicas?.MergedRows.TryGetValue(folder, out var merged) == true)
+            {
+                output.WriteLine($"leaderless {merged} of its rows are new to the chosen directory, and are merged");
+            }
+
             foreach (var damage in folder.Damage)
             {
                 output.WriteLine($"DAMAGED    {damage}");

@@ -44,6 +44,9 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
     /// <summary>The folder with the rows after the last entry.</summary>
     public string Rows => Path.Combine(_scratch, "rows");
 
+    /// <summary>The folder for the replicas of the leaderless tables.</summary>
+    public string Replicas => Path.Combine(_scratch, "replicas");
+
     /// <summary>The folders of rows with which it began; none if the log had everything.</summary>
     public List<string> BeganWith { get; } = [];
 
@@ -260,14 +263,20 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
             ? SkippedEntry.Unreadable
             : Malformed.FindError(entry) ?? EntryText.Of(entry.Payload.Span);
 
-    private static void Copy(string from, string to)
+    /// <param name="isTemporary">Whether the copy ends with the trial, and so may link to another disk.</param>
+    public static void Copy(string from, string to, bool isTemporary = false)
     {
         LocalDisk.Instance.CreateFolder(to);
         foreach (var file in Directory.GetFiles(from))
         {
             // RocksDB never changes a table file, so a hard link is as good as a copy.
             var copy = Path.Combine(to, Path.GetFileName(file));
-            if (Path.GetExtension(file) != ".sst" || !HardLink.TryCreate(file, copy))
+            var isTable = Path.GetExtension(file) == ".sst";
+            if (isTable && isTemporary && !OperatingSystem.IsWindows())
+            {
+                File.CreateSymbolicLink(copy, file);
+            }
+            else if (!isTable || !HardLink.TryCreate(file, copy))
             {
                 File.Copy(file, copy);
                 using var written = LocalDisk.Instance.Open(copy, DiskOpen.ReadWrite);

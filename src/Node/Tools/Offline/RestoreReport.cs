@@ -1,9 +1,7 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Features.Backups;
-using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
-using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.Offline;
@@ -15,13 +13,6 @@ namespace RaftCluster.Node.Tools.Offline;
 /// </param>
 internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Restored restored)
 {
-    /// <summary>
-    /// The folder's own address may be that of the live cluster, whose copy this is. So the command has a placeholder.
-    /// </summary>
-    public static string HowToAddNodes =>
-        $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join FIRST-URL\n"
-        + "FIRST-URL is where this first node now runs. With an address of the old cluster, a node joins that one.";
-
     /// <summary>
     /// Warns about tables without a leader. Their rows are not in the log's history, so they come from one backup file,
     /// as they were when it was made, whatever revision is restored.
@@ -123,15 +114,8 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
                 + $"session tokens and feed"
         );
         output.WriteLine("cursors of the cluster that was backed up are rejected there");
-        output.WriteLine(
-            $"start it   {Product.Command} --node {identity.Node} --data {PathText.Quote(data)} "
-                + $"--http {identity.Http} --peer {identity.Peer}"
-        );
-        output.WriteLine(HowToAddNodes);
-        output.WriteLine(
-            $"Run it as the directory's owner, {ProcessUser.Name}. Give every node its options for TLS, tokens "
-                + "and backups, but no --members."
-        );
+        StartCommands.Print(output, data, identity);
+        output.WriteLine($"Run the first node as the directory's owner, {ProcessUser.Name}.");
         output.WriteLine("A test copy must not archive to the same place: it would add a second incarnation there.");
         if (restored.Subscriptions > 0)
         {

@@ -144,6 +144,18 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool EtcdClients { get; init; }
 
+    /// <summary>Whether the node required tokens, as a restored one then does too.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool RequiresTokens { get; init; }
+
+    /// <summary>Whether the node required clients' certificates, as a restored one then does too.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool RequiresClientCertificates { get; init; }
+
+    /// <summary>Whether the node had the production profile; null in a backup of a release before 0.8.0.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public bool? Production { get; init; }
+
     /// <summary>Whether it has the rows of tables without a leader.</summary>
     [JsonIgnore]
     public bool HasLeaderlessRows =>

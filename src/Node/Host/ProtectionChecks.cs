@@ -1,0 +1,89 @@
+using System.Net;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Configurations;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Core.Auditing;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
+
+namespace RaftCluster.Node.Host;
+
+/// <summary>
+/// Keeps a node from serving its data with less protection than its operator has asked for. The option reader can't:
+/// it knows neither the earlier starts, nor the stored addresses that replace its defaults.
+/// </summary>
+internal static partial class ProtectionChecks
+{
+    /// <summary>Checks that a start on an existing directory drops neither TLS nor authentication unasked.</summary>
+    public static StartFault? DropFault(NodeOptions options, DataFolder folder, ILogger log)
+    {
+        // Store what the audit log shows before this start adds its own line, which a retry would take for the last.
+        if (folder.Identity.LastStart is null && folder.Record(InferLastStart(options, folder)) is { } unwritten)
+        {
+            return unwritten;
+        }
+
+        // Without TLS, the option reader accepts only an http URL. So one that is given asks for plain HTTP.
+        var asksForHttp = options.SpecifiedValues.Any(static option => option.Name is "http" or "members");
+        var dropped = string.Join(" and ", folder.Identity.LastStart!.DroppedBy(LastStart.Of(options), asksForHttp));
+        if (dropped.Length == 0)
+        {
+            return null;
+        }
+
+        if (options.Insecure)
+        {
+            LogDropped(log, options.Node, dropped);
+            return null;
+        }
+
+        return new StartFault(
+            ExitCode.Usage,
+            $"the data in {folder.Path} was protected by {dropped}, which this start lacks: add what is missing. To "
+                + "turn that protection off, start the node with --insecure"
+        );
+    }
+
+    /// <summary>Checks the addresses that the node is about to bind, and then records the start.</summary>
+    /// <param name="options">The options with the node's final addresses.</param>
+    public static StartFault? ListenFault(NodeOptions options, DataFolder folder)
+    {
+        // The advertised address may be a host name, which gives none to listen on.
+        if (Addresses.CheckListen(options.Http, options.Peer, options.Listen) is { } error)
+        {
+            return new StartFault(ExitCode.Usage, error);
+        }
+
+        var start = (folder.Identity.LastStart ?? new LastStart()).Then(LastStart.Of(options));
+        IPEndPoint[] bound = [options.HttpEndPoint, options.PeerEndPoint];
+        return !start.AllowsRemote && Array.Find(bound, port => !IPAddress.IsLoopback(port.Address)) is { } remote
+            ? new StartFault(
+                ExitCode.Usage,
+                $"the address {remote}, which is stored in {folder.Path}, {OptionReader.NotLoopback(start.TlsOptional)}"
+            )
+            : folder.Record(start);
+    }
+
+    private static LastStart InferLastStart(NodeOptions options, DataFolder folder)
+    {
+        var data = folder.Pinned.Path;
+        ClusterConfiguration? members = null;
+        try
+        {
+            members = ConfigurationStore.Open(LocalDisk.Instance, data, FailStop.Now).Last?.Configuration;
+        }
+        catch (Exception unread) when (unread is DiskException or LogDamageException)
+        {
+            // Opening the storage reports it.
+        }
+
+        return AuditedStarts.Last(
+            folder.Identity.SelfIn(members),
+            options.AuditLog ?? Path.Combine(data, AuditLog.FileName)
+        );
+    }
+
+    [LoggerMessage(47, LogLevel.Warning, "node {Node} no longer has {Options}, and starts because of --insecure")]
+    private static partial void LogDropped(ILogger log, string node, string options);
+}
