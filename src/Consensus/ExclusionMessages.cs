@@ -32,8 +32,8 @@ internal static class ExclusionMessages
     public static string TwoHistories(string one, string other) =>
         $"{one} and {other} have different histories, because nodes restarted with empty data directories or old "
         + "copies. If the older cluster still has a leader, stop only the newer one's nodes. Otherwise, to keep the "
-        + "older data, stop all nodes and run raftctl recover on a directory that has it; to keep the newer, empty the "
-        + "older directories (docs/operate/backup.md)";
+        + "older data, stop all nodes and run raftctl recover on a directory that has it; to keep the newer, move the "
+        + "older directories aside (docs/operate/backup.md)";
 
     /// <summary>
     /// The message for a leader that has no writes, or a different first write than one of its members.

@@ -103,7 +103,7 @@ Rejects a generated Secret that would replace the one that the nodes and clients
 
 {{- if .Values.restore.enabled }}
   {{- if or (lookup "apps/v1" "StatefulSet" $namespace $name) (without $state.claims (printf "data-%s-0" $name)) }}
-    {{- fail "A restore makes a new cluster. Use another release, or uninstall this one and delete its volume claims." }}
+    {{- fail "A restore makes a new cluster. Use another release, and keep the volume claims of this one until you have checked the restored data." }}
   {{- end }}
 {{- else }}
   {{- /* A node that was removed exits with code 9, and again at every start. */}}
