@@ -49,11 +49,18 @@ internal abstract partial class RequestContext
 
     public bool IsIdempotent => RetrySafety == RetrySafety.Idempotent;
 
-    /// <summary>
-    /// Whether the request may have taken effect, so that a later failure must be reported as an unknown outcome.
-    /// Nothing takes that back.
-    /// </summary>
-    public bool MayBeApplied { get; private set; }
+    /// <summary>Whether the request may have taken effect. See <see cref="EarlierEffects"/>.</summary>
+    public bool MayBeApplied => HasOpenAttempt || _hops is { HasTakenStep: true };
+
+    /// <summary>Whether an earlier attempt may have applied the whole request.</summary>
+    public bool HasOpenAttempt { get; private set; }
+
+    /// <summary>Whether the leader may rewrite rows in steps, before the change that the request names.</summary>
+    public bool HasSteps
+    {
+        get => _hops is { HasSteps: true };
+        set => (_hops ??= new()).HasSteps = value;
+    }
 
     public Replay Replay { get; private set; }
 
@@ -113,7 +120,13 @@ internal abstract partial class RequestContext
     public void AllowRetries(RetrySafety safety) => RetrySafety = safety;
 
     /// <summary>A forwarded attempt got no response, or a handler goes on after its first change.</summary>
-    public void RecordPossibleEffect() => MayBeApplied = true;
+    public void RecordPossibleEffect() => HasOpenAttempt = true;
+
+    /// <summary>A step may have changed rows, and no idempotency key covers it. Nothing takes that back.</summary>
+    public void RecordStep() => (_hops ??= new()).HasTakenStep = true;
+
+    /// <summary>The log has decided a retry under its idempotency key, and so the earlier attempt too.</summary>
+    public void CloseAttempt() => HasOpenAttempt = false;
 
     public void RecordOwnOutcome() => Replay = Replay.OfOwnAttempt;
 
@@ -153,5 +166,7 @@ internal abstract partial class RequestContext
         public BatchRemainder? Remainder { get; set; }
         public string? DeclinedBy { get; set; }
         public int Declines { get; set; }
+        public bool HasSteps { get; set; }
+        public bool HasTakenStep { get; set; }
     }
 }

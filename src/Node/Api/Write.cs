@@ -102,14 +102,14 @@ internal abstract class Write : Change, IAuthorizable
     /// Whether this node is retrying a write whose first attempt may have been applied.
     /// </summary>
     /// <remarks>
-    /// For example, this node forwards a put, and the leader dies without responding (<c>MayBeApplied</c>). The put has
-    /// an idempotency key (<c>IsRetryable</c>), so it is sent to the next leader. If that one rejects it for a full
+    /// For example, this node forwards a put, and the leader dies without responding (<c>HasOpenAttempt</c>). The put
+    /// has an idempotency key (<c>IsRetryable</c>), so it is sent to the next leader. If that one rejects it for a full
     /// disk, the first attempt may still have been applied, and the client must be told that the outcome is unknown.
     /// Only a retry that gets into the log, where its key is looked up, ends the doubt. An idempotent request is never
     /// in doubt, because it can simply run again.
     /// </remarks>
     public static bool IsInDoubt(RequestContext request) =>
-        request.MayBeApplied && request.Options.IsRetryable && !request.IsIdempotent;
+        request.HasOpenAttempt && request.Options.IsRetryable && !request.IsIdempotent;
 
     /// <summary>
     /// Turns the leader's decision into a result. It also records in the request whether the result is fresh (based on
@@ -117,11 +117,15 @@ internal abstract class Write : Change, IAuthorizable
     /// </summary>
     public Result ResultOf(RequestContext request, Decision decision)
     {
-        var isInLog = decision.Proposal is Proposal.Done or Proposal.Accepted;
-        if (IsInDoubt(request) && !isInLog)
+        if (IsInDoubt(request))
         {
-            // This failure says nothing about the first attempt, so report an unknown outcome.
-            return new Result.Rejected(Forwarding.TimedOut(request));
+            if (decision.Proposal is not (Proposal.Done or Proposal.Accepted))
+            {
+                // This failure says nothing about the first attempt, so report an unknown outcome.
+                return new Result.Rejected(Forwarding.TimedOut(request));
+            }
+
+            request.CloseAttempt();
         }
 
         if (decision.Rejection is { } rejection)

@@ -118,7 +118,7 @@ internal sealed partial class Call
             return default;
         }
 
-        Rejection = problem;
+        Rejection = problem = EarlierEffects.Include(this, problem);
         if (IsSocket)
         {
             // A browser hides the status of a failed handshake, so the error is sent as the socket's close code.

@@ -109,7 +109,7 @@ internal sealed class Dispatcher(HttpServices api)
                     + $"is {api.SessionHistory.Incarnation}; nothing was done"
             )
         );
-        call.Response.Headers[HeaderNames.ForwardRejected] = "true";
+        Forwarder.MarkAsRefused(call.Response);
         return responded;
     }
 

@@ -99,10 +99,19 @@ internal static class LeadershipRequests
                 return ResultOf(node, result);
             }
         }
-        else if (await request.ForwardAsync(leader, body, deadline) == Forwarded.Answered)
+        else
         {
-            // The leader's response has already been passed to the client.
-            return new Result.AlreadyResponded();
+            var forwarded = await request.ForwardAsync(leader, body, deadline);
+            if (forwarded == Forwarded.Answered)
+            {
+                // The leader's response has already been passed to the client.
+                return new Result.AlreadyResponded();
+            }
+
+            if (forwarded == Forwarded.Unknown)
+            {
+                request.RecordPossibleEffect();
+            }
         }
 
         // The leader did not respond, or this node has just stopped leading. Wait briefly for a new leader.

@@ -222,15 +222,9 @@ internal sealed class LockAcquisition : Write, IDisposable
     /// </summary>
     private Result RetryOnNewLeader()
     {
-        if (_request.Options.IsForwarded)
-        {
-            // The node that forwarded the request sends it to the new leader.
-            return new Result.NotLeader();
-        }
-
-        // The log already has this request, so a later failure must not be reported as "not applied".
+        // The log already has this request. If it was forwarded, the forwarding node sends it to the new leader.
         _request.RecordPossibleEffect();
-        return Retry();
+        return _request.Options.IsForwarded ? new Result.NotLeader() : Retry();
     }
 
     private Result.Retry Retry()

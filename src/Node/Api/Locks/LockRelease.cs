@@ -1,6 +1,7 @@
 using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;
 
 namespace RaftCluster.Node.Api;
@@ -11,6 +12,11 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal sealed class LockRelease(Operation.ReleaseLock release) : Write
 {
+    // False while another node decides the release, and this one may take the outcome from its log.
+    private bool _isDecidedHere;
+
+    public override int? Part => 0;
+
     /// <summary>A release ends the holder's lease, and so deletes the rows on it.</summary>
     public override Plan Prepare(RequestContext request) =>
         request.Node.Locks.Queue.Read(release.Name).Row is { Holder: { } holder } row
@@ -30,7 +36,9 @@ internal sealed class LockRelease(Operation.ReleaseLock release) : Write
     {
         // First remove the waiters whose clients are gone, so that the lock does not pass to one of them.
         await request.Node.Locks.Visits.SkipGoneAsync(release.Name);
-        return await base.DecideAsync(request, key, deadline);
+        var decision = await base.DecideAsync(request, key, deadline);
+        _isDecidedHere = decision.Proposal is not Proposal.NotLeader;
+        return decision;
     }
 
     public override Result Conclude(RequestContext request, Outcome outcome)
@@ -50,7 +58,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release) : Write
             // the queue, the release ends that wait. Otherwise it is rejected.
             case Outcome.Transacted { Results: [OperationResult.LockTaken] }
                 when FindWaiterAt(request, outcome.Revision) is { } queued:
-                return new Result.Pending(LeaveAsync(request, queued));
+                return _isDecidedHere ? new Result.Pending(LeaveAsync(request, queued)) : Resume(request, queued);
             case Outcome.Transacted { Results: [OperationResult.LockTaken taken] }:
                 return new Result.Rejected(
                     LeaseChecks.Held(
@@ -88,6 +96,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release) : Write
             return new Result.LockReleased(done.Outcome.Revision);
         }
 
+        request.AbortIfDeposed();
         return new Result.Rejected(
             new Problem(ProblemCode.CommitTimeout, "it is unknown whether the request has left the lock's queue")
             {
@@ -95,6 +104,24 @@ internal sealed class LockRelease(Operation.ReleaseLock release) : Write
                 Retryable = true,
             }
         );
+    }
+
+    /// <summary>
+    /// Continues for a leader that has failed after the first entry. If the second is not in this node's log, the
+    /// release is sent again, which is safe because the first changed nothing.
+    /// </summary>
+    private static Result Resume(RequestContext request, LockWaiter queued)
+    {
+        using var view = request.ReadRows();
+        var revision = view.Position.Revision;
+        if (view.Get(SystemTables.Leases, LeaseRecord.KeyOf(queued.Lease), revision) is null)
+        {
+            return new Result.LockReleased(revision);
+        }
+
+        // If only the connection broke, that leader may still commit it.
+        request.RecordStep();
+        return new Result.Retry();
     }
 
     /// <summary>

@@ -56,7 +56,7 @@ internal static class WritePath
                 isRejectedHere: leads,
                 forwarded
             );
-            if (result is not null)
+            if (result is not null && forwarded.Response is not Result.Retry)
             {
                 await request.RespondAsync(forwarded.Response ?? result);
                 return;

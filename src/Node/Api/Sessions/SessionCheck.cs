@@ -49,7 +49,6 @@ internal static class SessionCheck
             ? Settle(request)
             : new Problem(ProblemCode.NotCaughtUp, "this node did not catch up with the session in time")
             {
-                Outcome = request.MayBeApplied ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
                 Retryable = true,
             };
 

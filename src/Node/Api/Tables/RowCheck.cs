@@ -392,6 +392,12 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         var required = new TableRequirement(table.Name, _definitionRevision);
         var step = new Step(this, new Transaction([required], If: [], Then: [.. operations], Else: []));
         var decision = await Proposals.DecideAsync(request, step, key: null, deadline);
+        var mayBeApplied = decision.Proposal is Proposal.Unknown or Proposal.Done { Outcome: Outcome.Transacted };
+        if (mayBeApplied && operations is not [Operation.Put])
+        {
+            request.RecordStep();
+        }
+
         if (decision.Proposal is not Proposal.Done { Outcome: Outcome.Transacted done })
         {
             return decision;

@@ -11,6 +11,13 @@ namespace RaftCluster.Node.Http;
 /// </content>
 internal sealed partial class Forwarder
 {
+    /// <summary>Tells the forwarding node that its request had no effect here, and must find the leader.</summary>
+    public static void MarkAsRefused(HttpResponse response)
+    {
+        response.Headers[HeaderNames.ForwardRejected] = "true";
+        response.Headers[HeaderNames.Attempt] = "not-applied";
+    }
+
     public static void AddAttemptHeader(HttpRequestMessage request, RequestContext call)
     {
         if (call.OutgoingOrigin is { } origin)

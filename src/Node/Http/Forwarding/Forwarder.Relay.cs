@@ -1,8 +1,12 @@
+using System.Buffers;
 using System.Net.Sockets;
+using System.Text.Json;
+using System.Text.Json.Nodes;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Batches;
 
 namespace RaftCluster.Node.Http;
@@ -109,6 +113,12 @@ internal sealed partial class Forwarder
                 return Forwarded.Answered;
             }
 
+            // The error of a write that is in doubt gets here only as a replay, which covers the first attempt.
+            if (call.MayBeApplied && !Write.IsInDoubt(call) && IsProblem(response) && bufferedBody is not null)
+            {
+                bufferedBody = IncludeEarlierEffects(call, bufferedBody);
+            }
+
             call.ForwardedRejection = response.IsSuccessStatusCode ? [] : bufferedBody ?? [];
             if (bufferedBody is not null)
             {
@@ -141,9 +151,16 @@ internal sealed partial class Forwarder
     /// <summary>The outcome if the client must not get this response; null if the response is to be relayed.</summary>
     private static Forwarded? OutcomeIfNotRelayed(Call call, HttpResponseMessage response)
     {
-        // The other node no longer leads, and has done nothing.
+        // The other node no longer leads, so the request may be sent to another.
         if (response.Headers.Contains(HeaderNames.ForwardRejected))
         {
+            // Up to 0.7.0, a leader also refuses a request that it has begun, such as one that waits for a lock.
+            var mayHaveBegun = !response.Headers.Contains(HeaderNames.Attempt);
+            if (mayHaveBegun && call.MayChange && (call.IsIdempotent || call.HasSteps))
+            {
+                call.RecordStep();
+            }
+
             return Forwarded.NothingDone;
         }
 
@@ -155,6 +172,35 @@ internal sealed partial class Forwarder
         // The web server's own errors have no body from which the items of a batch could get their results.
         var lacksResults = call.Remainder is not null && response.Content.Headers.ContentType is null;
         return isStillInDoubt || lacksResults ? Forwarded.Unknown : null;
+    }
+
+    private static bool IsProblem(HttpResponseMessage response) =>
+        response.Content.Headers.ContentType?.MediaType == "application/problem+json" && !response.IsSuccessStatusCode;
+
+    /// <summary>Corrects the outcome in the error of a leader, which knows nothing of earlier attempts.</summary>
+    private static byte[] IncludeEarlierEffects(Call call, byte[] body)
+    {
+        var problem = JsonNode.Parse(body)!;
+        var code = Enum.GetValues<ProblemCode>()
+            .Select(static ProblemCode? (known) => known)
+            .FirstOrDefault(known => HttpCodes.Text(known!.Value).Code == (string?)problem["code"]);
+        if (
+            (string?)problem["outcome"] != HttpCodes.Text(ProblemOutcome.NotApplied)
+            || !EarlierEffects.Outlast(call, code)
+        )
+        {
+            return body;
+        }
+
+        problem["outcome"] = HttpCodes.Text(ProblemOutcome.Unknown);
+        problem["detail"] = EarlierEffects.Describe((string)problem["detail"]!);
+        var corrected = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(corrected, JsonText.Options))
+        {
+            problem.WriteTo(json);
+        }
+
+        return corrected.WrittenSpan.ToArray();
     }
 
     /// <summary>Relays a body that is long, or of unknown length, chunk by chunk.</summary>

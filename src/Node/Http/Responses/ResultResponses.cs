@@ -62,7 +62,8 @@ internal static class ResultResponses
             Result.LeaderReported led => LeadershipResponse.WriteResponseAsync(call, led),
             Result.VersionsFound found => VersionResponses.WriteResponseAsync(call, found),
             Result.ConflictsListed listed => ConflictList.WriteResponseAsync(call, listed),
-            Result.NotLeader => RejectForwardedAsync(call),
+            // A forwarding node of any release takes a refusal for "nothing was done", and a lost response for unknown.
+            Result.NotLeader => call.MayBeApplied ? AbortAsync(call) : RejectForwardedAsync(call),
             Result.Redirect redirect => RedirectAsync(call, redirect.Leader),
             Result.Abandoned => AbortAsync(call),
             _ => RespondByFeatureAsync(call, result),
@@ -88,7 +89,7 @@ internal static class ResultResponses
         var responded = call.RejectAsync(
             new Problem(ProblemCode.NoLeader, $"{call.Api.Options.Node} is not the leader") { Retryable = true }
         );
-        call.Response.Headers[HeaderNames.ForwardRejected] = "true";
+        Forwarder.MarkAsRefused(call.Response);
         return responded;
     }
 

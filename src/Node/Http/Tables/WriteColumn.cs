@@ -59,6 +59,7 @@ internal static class WriteColumn
     private static ValueTask RunAsync(Call call, string table, ColumnWrite write, ReadOnlyMemory<byte> body)
     {
         // Requests for a table without a leader use this node's definition, so the next one must find the change here.
+        call.HasSteps = true;
         call.AwaitsLocalApply = TableChecks.Stored(call, table) is null or { Leaderless: not null };
         return WritePath.RunAsync(call, write, body);
     }

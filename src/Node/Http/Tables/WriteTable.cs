@@ -41,6 +41,7 @@ internal static class WriteTable
 
             // Requests for a table without a leader use this node's definition without consulting the leader. So the
             // response waits until this node has applied it, or the client's next request could miss it.
+            call.HasSteps = true;
             call.AwaitsLocalApply = specified.Definition.Leaderless is not null;
             await WritePath.RunAsync(call, new TablePut(table, specified, isForced), request.Body);
         }

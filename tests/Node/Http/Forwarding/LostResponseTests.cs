@@ -9,6 +9,9 @@ public sealed class LostResponseTests : IAsyncLifetime
 {
     private const string Json = "Content-Type: application/json";
     private const string Add = """{"op":"add","key":"n","by":1}""";
+    private const string Upload = """
+        {"writes":[{"id":"w","rows":[{"table":"t","key":"b","base":null,"value":{"n":1}}]}]}
+        """;
 
     private readonly TaskCompletionSource _frozen = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _thawed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -42,6 +45,8 @@ public sealed class LostResponseTests : IAsyncLifetime
     [InlineData("PATCH", "/v1/tables/t/rows/a", """{"b":1}""", 200, true)]
     [InlineData("POST", "/v1/tables/t/rows", "{}", 201, true)]
     [InlineData("POST", "/v1/txn", $$"""{"then":[{{Add}}]}""", 200, true)]
+    [InlineData("POST", "/v1/uploads", Upload, 200, true)]
+    [InlineData("POST", "/v1/uploads", Upload, 200, false)]
     public async Task Write_at_a_frozen_leader_is_applied_once(
         string method,
         string target,
@@ -58,6 +63,42 @@ public sealed class LostResponseTests : IAsyncLifetime
 
         Assert.Equal((status, before + 1), (response.Status, _follower.Store.Applied.Revision));
         Assert.Null(response["Raft-Replayed"]);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Release_at_a_frozen_leader_frees_the_lock(bool isCommitted)
+    {
+        await _leader.SendAsync("PUT", "/v1/locks/a?owner=x&ttl=1h");
+        _leader.Consensus.BeforeProposal = isCommitted ? null : FreezeAsync;
+        _leader.Consensus.AfterProposal = FreezeAsync;
+
+        var response = await FailOverDuringAsync(_follower.SendAsync("DELETE", "/v1/locks/a?owner=x"));
+
+        Assert.Equal(200, response.Status);
+        Assert.Null(_follower.Services.Locks.Queue.Read("a").Row);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Waiter_leaves_the_queue_of_a_frozen_leader(int committedEntries)
+    {
+        await _leader.SendAsync("PUT", "/v1/locks/a?owner=x&ttl=1h");
+        var wait = Transaction.Of(new Operation.AcquireLock("a", "y", TtlMs: 3_600_000, Queue: true, Guards: []));
+        _ = await _leader.Consensus.ProposeAsync(
+            EntryCodec.EncodeTransaction(wait),
+            Durability.Quorum,
+            TestContext.Current.CancellationToken
+        );
+        var committed = 0;
+        _leader.Consensus.AfterProposal = () => ++committed == committedEntries ? FreezeAsync() : Task.CompletedTask;
+
+        var response = await FailOverDuringAsync(_follower.SendAsync("DELETE", "/v1/locks/a?owner=y"));
+
+        var row = _follower.Services.Locks.Queue.Read("a").Row!;
+        Assert.Equal((200, "x", 0), (response.Status, row.Holder?.Owner, row.Waiters.Length));
     }
 
     [Theory]

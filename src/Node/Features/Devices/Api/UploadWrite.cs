@@ -16,6 +16,8 @@ internal sealed class UploadWrite(UploadInput input) : Write
     // run again, so it first releases what an earlier run reserved.
     private StoredBytes.Reservation? _space;
 
+    public override int? Part => 0;
+
     /// <summary>The error code that the response has for a rejected write of an upload.</summary>
     public static ProblemCode CodeOf(RejectionKind kind) =>
         kind switch

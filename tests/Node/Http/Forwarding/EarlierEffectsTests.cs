@@ -1,0 +1,105 @@
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.Extensions.Logging;
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Tests.Node.Http.Forwarding;
+
+/// <summary>An error says "not applied" only if no earlier attempt or step of its request had an effect.</summary>
+public sealed class EarlierEffectsTests
+{
+    private const string Json = "Content-Type: application/json";
+    private const string Wait = "/v1/locks/a?owner=y&ttl=1h&wait=10m";
+
+    [Fact]
+    public async Task Waiter_of_a_deposed_leader_is_never_told_not_applied()
+    {
+        var (leader, follower) = await TestNode.PairAsync();
+        await using var first = leader;
+        await using var second = follower;
+        await leader.SendAsync("PUT", "/v1/locks/a?owner=x&ttl=1h");
+        var sent = follower.SendAsync("PUT", Wait);
+        await leader.WhenRowsAsync("y waits", () => leader.Services.Locks.Queue.Read("a").Row!.Waiters.Length == 1);
+        follower.Consensus.Answer = static _ => new Proposal.Overloaded();
+
+        leader.Consensus.LoseLeader();
+        follower.Consensus.Lead();
+
+        var response = await sent;
+        Assert.Equal(("overloaded", "unknown"), (response.Code, response.Outcome));
+    }
+
+    [Theory]
+    [InlineData(Wait, "overloaded", true, "unknown")]
+    [InlineData(Wait, "overloaded", false, "not-applied")]
+    [InlineData(Wait, "held", true, "not-applied")]
+    [InlineData("/v1/tables/t", "overloaded", true, "unknown")]
+    [InlineData("/v1/kv/a", "overloaded", true, "not-applied")]
+    public async Task Refusal_by_an_earlier_release_may_follow_an_effect(
+        string target,
+        string nextError,
+        bool isEarlierRelease,
+        string outcome
+    )
+    {
+        var members = TestNode.Members(2);
+        await using var leader = await StartRefusingLeaderAsync(members[0], isEarlierRelease, nextError);
+        await using var follower = await TestNode.StartAsync(members[1], members);
+        follower.Consensus.Leadership = new LeadershipInfo(Role.Follower, members[0], Term: 1);
+
+        var response = await follower.SendAsync(
+            "PUT",
+            target,
+            target == Wait ? null : "{}",
+            target == Wait ? [] : [Json]
+        );
+
+        Assert.Equal((nextError, outcome), (response.Code, response.Outcome));
+    }
+
+    [Theory]
+    [InlineData]
+    [InlineData("Idempotency-Key: k")]
+    public async Task Table_change_that_fails_after_converting_rows_is_unknown(params string[] headers)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", """{"columns":[{"name":"at","type":"string"}]}""", Json);
+        var row = await node.SendAsync("PUT", "/v1/tables/t/rows/a", """{"at":"2026-01-01T01:00:00+01:00"}""", Json);
+        node.Consensus.Answer = _ => node.Store.Applied.Revision > row.Revision ? new Proposal.Overloaded() : null;
+
+        const string Converted = """{"columns":[{"name":"at","type":"string","format":"date-time"}]}""";
+        var response = await node.SendAsync("PUT", "/v1/tables/t", Converted, [Json, .. headers]);
+
+        Assert.Equal(("overloaded", "unknown"), (response.Code, response.Outcome));
+    }
+
+    /// <summary>Refuses the first forwarded request as a deposed leader does, and rejects the next.</summary>
+    private static async Task<WebApplication> StartRefusingLeaderAsync(Member at, bool isEarlierRelease, string next)
+    {
+        var builder = WebApplication.CreateSlimBuilder();
+        builder.Logging.ClearProviders();
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.Listen(IPAddress.Loopback, at.Url.Port, static port => port.Protocols = HttpProtocols.Http2)
+        );
+        var leader = builder.Build();
+        var writes = 0;
+        leader.Run(http =>
+        {
+            if (HttpMethods.IsPut(http.Request.Method) && Interlocked.Increment(ref writes) == 1)
+            {
+                http.Response.Headers["Raft-Forward-Refused"] = "true";
+                http.Response.Headers["RaftCluster-Attempt"] = isEarlierRelease ? null : "not-applied";
+            }
+
+            var body = $$"""{"code":"{{next}}","detail":"nothing was done","outcome":"not-applied"}""";
+            (http.Response.StatusCode, http.Response.ContentLength) = (503, body.Length);
+            http.Response.ContentType = "application/problem+json";
+            return http.Response.WriteAsync(body, http.RequestAborted);
+        });
+        await leader.StartAsync(TestContext.Current.CancellationToken);
+        return leader;
+    }
+}
