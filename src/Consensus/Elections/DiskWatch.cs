@@ -27,6 +27,7 @@ internal sealed partial class DiskWatch(
     private readonly HashSet<PeerMember> _asked = [];
     private volatile Service _service = new(new CancellationTokenSource());
     private volatile bool _isSlow;
+    private volatile bool _isSyncUsual;
     private Task _probe = Task.CompletedTask;
 
     /// <summary>Returns the index of the entry that is being applied; 0 for none.</summary>
@@ -51,6 +52,9 @@ internal sealed partial class DiskWatch(
     /// <inheritdoc cref="IClusterStatus.IsSlow"/>
     public bool IsSlow => _isSlow;
 
+    /// <inheritdoc cref="DiskRules.IsSyncUsual"/>
+    public bool IsSyncUsual => _isSyncUsual;
+
     /// <inheritdoc cref="DiskRules.IsBetter"/>
     public bool IsBetter(string voter) => Locked(rules => rules.IsBetter(voter));
 
@@ -70,6 +74,14 @@ internal sealed partial class DiskWatch(
     public async ValueTask<DiskReply> RespondAsync(string member, DiskQuery query, CancellationToken token)
     {
         peers.Find(member)?.DiskHealth = query.Health;
+        if (peers.VoterNames.Contains(member))
+        {
+            lock (_gate)
+            {
+                _rules.OnQuery(member, query);
+            }
+        }
+
         var probe = Locked(rules => rules.CanProve(query)) ? log.ProbeAsync() : null;
         if (probe is not null)
         {
@@ -125,6 +137,8 @@ internal sealed partial class DiskWatch(
                     awaitsCommit ? progress.Committed + 1 : 0
                 )
             );
+
+            _isSyncUsual = _rules.IsSyncUsual;
 
             // A leader must learn that its own disk hangs too, before it steps down for its followers' silence.
             if (_rules.NeedsProbe(IsOtherWritePending() || awaitsCommit))

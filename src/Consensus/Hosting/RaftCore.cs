@@ -91,6 +91,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         );
 
         // Reads and writes.
+        DiskWatch = new DiskWatch(options, log, progress, raft, peers, knownLeader.Watch, logger);
         var states = StateComparison = new StateComparison(() => storage.Applied, options.Measures, stop);
         var replicator = Replicator = new Replicator(
             raft,
@@ -108,6 +109,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
                     ended
                 )
                 {
+                    IsSyncUsual = () => DiskWatch.IsSyncUsual,
                     OnLearnerHeartbeat = new FeederDirector(
                         term,
                         log,
@@ -151,7 +153,6 @@ internal sealed partial class RaftCore : IAsyncDisposable
         // Elections.
         Contact = new LeaderContact(time);
         _outdatedLeaders = new OutdatedLeaders(log, configurations, raft, logger);
-        DiskWatch = new DiskWatch(options, log, progress, raft, peers, knownLeader.Watch, logger);
         var rules = new ElectionRules(self, options.Failover, timeout, random)
         {
             IsDrained = storage.IsDrained,

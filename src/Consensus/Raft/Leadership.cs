@@ -62,13 +62,17 @@ internal sealed class Leadership(
 
     public bool HasEnded => ended.IsCancellationRequested || isOver();
 
+    /// <summary>Whether the voters' disks are no better, so that a long sync is no reason for an election.</summary>
+    public required Func<bool> IsSyncUsual { private get; init; }
+
     /// <summary>
-    /// Whether a commit has waited for this node's own disk for longer than a heartbeat interval. The streams then send
-    /// nothing, not even heartbeats, so that the others replace a leader whose disk hangs.
+    /// Whether a commit has waited for this node's own disk for longer than a heartbeat interval, and that is unusual.
+    /// The streams then send nothing, not even heartbeats, so that the others replace a leader whose disk hangs.
     /// </summary>
     public bool IsStalled =>
         Volatile.Read(ref _syncingSince) is not 0 and var since
-        && Stopwatch.GetElapsedTime(since) > options.HeartbeatInterval;
+        && Stopwatch.GetElapsedTime(since) > options.HeartbeatInterval
+        && !IsSyncUsual();
 
     public long Committed => progress.Committed;
 

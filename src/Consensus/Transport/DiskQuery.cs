@@ -3,7 +3,7 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>A node that doubts its disk asks a voter how that one's disk does.</summary>
-/// <param name="Waited">How long the sender has waited for its disk; zero if it needs no probe.</param>
+/// <param name="Waited">How long the sender has waited for an fsync; zero if it needs no probe.</param>
 internal readonly record struct DiskQuery(DiskHealth Health, TimeSpan Waited)
 {
     public byte[] ToFrame() => Frame.Numbers(FrameKind.CompareDisk, (long)Health, Waited.Ticks);

@@ -30,7 +30,7 @@ internal sealed record DiskVerdict(DiskHealth Health, string? Problem = null, bo
 
 /// <summary>
 /// Judges this node's disk by comparing it with those of the voters. Only a majority that does better without this node
-/// is a reason to act, so nothing follows when all disks are slow together.
+/// is a reason to act, so nothing follows when all disks are slow together, or equally uneven.
 /// </summary>
 /// <param name="limit">How long a sync may take while the others' disks work. All other times are multiples.</param>
 /// <param name="firstProbation">How long a disk must be healthy after its first trouble, before it is trusted.</param>
@@ -52,6 +52,15 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     /// <summary>How long a leader with a quick disk waits for a commit on slow ones, which may be hung.</summary>
     private const int LimitsForACommit = 10;
 
+    /// <summary>For so many limits, a voter's long syncs excuse one of this node.</summary>
+    private const int LimitsOfUnevenness = 60;
+
+    /// <summary>The same for a slow median. Rarer long syncs cost less than a disk that is always slow.</summary>
+    private const int LimitsOfSlowness = 10;
+
+    /// <summary>No unevenness excuses a longer sync.</summary>
+    private const int MaxLimitsExcused = 4;
+
     private const int MaxDoublings = 6;
 
     /// <summary>A smaller difference between two disks is not worth a change of leader.</summary>
@@ -66,6 +75,7 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
 
     // When each voter last reported a long sync. Between two such syncs it may report none.
     private readonly Dictionary<string, TimeSpan> _heldAt = [];
+    private readonly Dictionary<string, LongSyncs> _longSyncs = [];
     private DiskView _view;
     private TimeSpan _jitter;
     private TimeSpan _syncedAt;
@@ -91,6 +101,13 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
 
     /// <summary>Whether the same sync or entry was pending at the last two ticks.</summary>
     public bool IsWaiting => Waited > TimeSpan.Zero;
+
+    /// <summary>
+    /// Whether a leader keeps sending heartbeats while its sync holds up a commit. Otherwise it falls silent, and so is
+    /// replaced if the sync lasts for an election timeout, which is about half a limit. That is of no use unless a
+    /// majority of the voters, without this one, has had no such sync.
+    /// </summary>
+    public bool IsSyncUsual { get; private set; }
 
     /// <summary>Whether the disk was unhealthy too recently for this node to seek the leadership.</summary>
     public bool IsOnProbation => _trouble is var (at, relapses, _) && Now - at < firstProbation * (1 << relapses);
@@ -120,7 +137,12 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         _commit = view.Committing > 0 ? Continue(_commit, view.Committing) : null;
         _slowSince = IsMajority(IsQuicker) ? _slowSince ?? Now : null;
         Verdict = Judge();
-        if (Verdict is { Health: DiskHealth.Slow } or { IsOvertaken: true })
+        var excusing = view.Voters.Count(voter => ExcusedBy(voter) > AgeOf(_sync) + (limit / 2));
+        IsSyncUsual = view.Voters.Length - 1 - excusing <= view.Voters.Length / 2;
+
+        // A silent leader is replaced before its sync counts as stalled, and its priority must not bring it back.
+        var losesLeadership = _commit is not null && !IsSyncUsual && IsBehindMajority(_sync, (_, _) => limit / 2);
+        if (losesLeadership || Verdict is { Health: DiskHealth.Slow } or { IsOvertaken: true })
         {
             var relapses =
                 _trouble is var (at, count, _) && Now - at < _forgottenAfter ? count + (IsOnProbation ? 0 : 1) : 0;
@@ -154,7 +176,18 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         }
 
         (_reported, _nextQueryAt) = (Verdict.Health, Now + (Period * 3));
-        return new DiskQuery(Verdict.Health, needsProof ? Waited : TimeSpan.Zero);
+        return new DiskQuery(Verdict.Health, needsProof ? AgeOf(_sync) : TimeSpan.Zero);
+    }
+
+    /// <summary>Records what a voter's query says about its disk.</summary>
+    public void OnQuery(string voter, in DiskQuery query)
+    {
+        if (!_longSyncs.TryGetValue(voter, out var syncs))
+        {
+            _longSyncs[voter] = syncs = new LongSyncs(memory: limit * LimitsOfUnevenness);
+        }
+
+        syncs.Record(query, Now);
     }
 
     /// <summary>Whether to probe for another node. A disk that is no better would only delay its own writes.</summary>
@@ -186,7 +219,10 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     private DiskVerdict Judge()
     {
         // The longer the others took, the longer this node gets: disks that hung together do not recover at one moment.
-        var isOvertaken = IsOvertaken(_sync, took => Max(limit, took + Min(took, limit * LimitsUntilReported)));
+        var isOvertaken = IsOvertaken(
+            _sync,
+            (voter, took) => Max(Max(limit, ExcusedBy(voter)), took + Min(took, limit * LimitsUntilReported))
+        );
         if (!isOvertaken && Verdict.IsOvertaken && _slowSince is not null && _view.SyncTime >= limit)
         {
             // The next sync will stall too, so clients should not come back in between.
@@ -198,7 +234,7 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
             return Stalled("an fsync of the Raft log", _sync, isOvertaken);
         }
 
-        if (IsOvertaken(_entry, took => Max(limit * LimitsForAnEntry, took * Factor)))
+        if (IsOvertaken(_entry, (_, took) => Max(limit * LimitsForAnEntry, took * Factor)))
         {
             return Stalled("a write to the store", _entry, isOvertaken: true);
         }
@@ -230,8 +266,8 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         );
 
     /// <summary>Once a wait is overtaken, it stays so until it ends.</summary>
-    /// <param name="allowed">Gives the time for this node, from the time after which a voter had done the same.</param>
-    private bool IsOvertaken(Wait? wait, Func<TimeSpan, TimeSpan> allowed)
+    /// <param name="allowed">Gives the time for this node, from a voter and the time that it took.</param>
+    private bool IsOvertaken(Wait? wait, Func<string, TimeSpan, TimeSpan> allowed)
     {
         if (wait is null)
         {
@@ -242,12 +278,22 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         wait.IsOvertaken |=
             AgeOf(wait) >= limit && StateMachine.Mutant.Is(StateMachine.ReplicationMutants.StallUncompared);
 #endif
-        return wait.IsOvertaken |= IsMajority(voter =>
+        return wait.IsOvertaken |= IsBehindMajority(wait, allowed);
+    }
+
+    private bool IsBehindMajority(Wait? wait, Func<string, TimeSpan, TimeSpan> allowed) =>
+        wait is not null
+        && IsMajority(voter =>
             wait.Proofs.TryGetValue(voter, out var took)
-            && AgeOf(wait) >= allowed(took)
+            && AgeOf(wait) >= allowed(voter, took)
             && Now - _replies[voter].At <= limit / 2
         );
-    }
+
+    /// <summary>How long a sync may take before a voter's disk counts as better, given its own long syncs.</summary>
+    private TimeSpan ExcusedBy(string voter) => Min(LongestOf(voter, LimitsOfUnevenness) * 2, limit * MaxLimitsExcused);
+
+    private TimeSpan LongestOf(string voter, int limits) =>
+        _longSyncs.GetValueOrDefault(voter)?.LongestSince(Now - (limit * limits)) ?? TimeSpan.Zero;
 
     // A commit waits for a round trip anyway, and a thread that wakes late makes a sync look longer than it is.
     private bool IsQuicker(string voter)
@@ -264,7 +310,8 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         }
 
 #endif
-        return _view.SyncTime > _minDifference + (known.Reply.SyncTime * Factor) + known.RoundTrip + (_jitter * 2);
+        return _view.SyncTime > _minDifference + (known.Reply.SyncTime * Factor) + known.RoundTrip + (_jitter * 2)
+            && _view.SyncTime > LongestOf(voter, LimitsOfSlowness) * 2;
     }
 
     private bool KeepsClients(string voter) =>

@@ -109,6 +109,8 @@ internal sealed class ScriptedCluster : IAsyncDisposable
 
     public IRaftLog Log => _log;
 
+    public SimulatedDisk Disk => _storage.Disk;
+
     public Proposer Proposer => _core.Proposer;
 
     /// <summary>The scripted nodes by their ids: n2, n3, ….</summary>
