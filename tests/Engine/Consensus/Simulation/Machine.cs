@@ -95,7 +95,7 @@ internal sealed class Machine(int number, string directory)
             return;
         }
 
-        await process.StopAsync();
+        await process.DisposeAsync();
         (_left, Process) = ((IsComplete(storage), storage.Newest), null);
         if (isCrash)
         {

@@ -12,7 +12,7 @@ public sealed class NodeSimulationTests
     /// <summary>Threads decide what a seed exercises, so further seeds run until nothing is missing.</summary>
     private const int MaxSeeds = 60;
 
-    private static readonly Proposal _done = new Proposal.Done(new Outcome.Written(7, Version: 1), Index: 9, Term: 2);
+    private static readonly Proposal.Done _done = new(new Outcome.Written(7, Version: 1), Index: 9, Term: 2);
 
     [Fact, Essential]
     public async Task Nodes_keep_their_promises_as_members_and_disks_change()
@@ -59,7 +59,7 @@ public sealed class NodeSimulationTests
     {
         var history = new History(() => default, voters: 1);
         var ledger = new WriteLedger(history);
-        var told = result switch
+        Proposal told = result switch
         {
             "done" => _done,
             "unknown" => new Proposal.Unknown("no response"),

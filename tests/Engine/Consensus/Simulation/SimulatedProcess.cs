@@ -7,7 +7,7 @@ using RaftCluster.Node.Consensus.Snapshots;
 namespace RaftCluster.Tests.Consensus.Simulation;
 
 /// <summary>One run of a real <see cref="ConsensusNode"/> with its clients. It reports to the history.</summary>
-internal sealed class SimulatedProcess
+internal sealed class SimulatedProcess : IAsyncDisposable
 {
     private const int Clients = 2;
 
@@ -137,7 +137,7 @@ internal sealed class SimulatedProcess
     }
 
     /// <summary>Kills it, and waits until it no longer writes to its storage.</summary>
-    public async Task StopAsync()
+    public async ValueTask DisposeAsync()
     {
         Kill();
         await Node.StopAsync();
