@@ -57,6 +57,12 @@ export function stepsOf<T>(build: (steps: PatchSteps<T>) => unknown): Schemas['R
   // An async function would name its steps too late, and one that returns a row has mistaken this call for an update.
   const result = build(steps)
   if (isObject(result) && result !== steps) throw wrongType('The result of patch', 'its argument or nothing', result)
+
+  // So has one that assigns to its argument.
+  const [assigned] = Object.keys(steps).slice(2)
+  if (assigned !== undefined) {
+    throw new TypeError(`patch passes steps and not the row, so assigning ${assigned} changes nothing. Use update.`)
+  }
   return list.length > 0 ? list : {}
 }
 

@@ -1,10 +1,16 @@
+/* eslint-disable prefer-rest-params -- Rest parameters would change the public types. */
 import { LIFETIME, optionsFrom } from './arguments/options.js'
-import { checkJson, textInJsonFrom } from './arguments/values.js'
+import { checkJson, tagOf, textInJsonFrom, wrongType } from './arguments/values.js'
 import { type Comparison, operand } from './filters.js'
 import { duration } from './options.js'
 import { type PatchSteps, stepsOf } from './patches.js'
 import type { Patch, PutOptions } from './rows.js'
 import type { Schemas } from './schemas.js'
+
+/** A caller may expect a condition such as `ifRevision` here, which only the transaction's `if` can have. */
+function warnOfOptions(given: IArguments, at: number, call: string): void {
+  if (tagOf(given[at]) === 'Object') optionsFrom(given[at] as object, {}, call)
+}
 
 /** The conditions and operations on one row, for `transact`. Nothing is sent here. */
 export class RowSteps<T> {
@@ -36,15 +42,19 @@ export class RowSteps<T> {
 
   /** It takes a merge patch, or a function that names `set` and `remove` steps. */
   patch(patch: Patch<T> | ((steps: PatchSteps<T>) => unknown)): Schemas['Operation'] {
+    warnOfOptions(arguments, 1, 'row.patch')
     const value = typeof patch === 'function' ? stepsOf(patch as (steps: PatchSteps<T>) => unknown) : patch
     return { op: 'patch', ...this.#address, value: this.#checked(value, 'patch') }
   }
 
   add(column: keyof T & string, by: number): Schemas['Operation'] {
+    // Only an amount that is left out means 1.
+    if (arguments.length > 1 && (by as unknown) === undefined) throw wrongType('by', 'a number', by)
     return { op: 'add', ...this.#address, column: textInJsonFrom(column, 'column'), ...checkJson({ by }, 'add') }
   }
 
   delete(): Schemas['Operation'] {
+    warnOfOptions(arguments, 0, 'row.delete')
     return { op: 'delete', ...this.#address }
   }
 

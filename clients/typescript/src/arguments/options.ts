@@ -131,6 +131,12 @@ export const CLIENT: Checks<ClientOptions> = {
 export function optionsFrom<Options>(given: Options | undefined, checks: Record<string, Check>, call: string): Options {
   const options: Record<string, unknown> = {}
   if (!given) return options as Options
+
+  // `keys.map(table.get.bind(table))` passes an index, and the calls that take only a key have always ignored it.
+  if (!isObject(given) && (call === 'get' || (call === 'delete' && typeof given === 'number'))) {
+    warnOnce(`RaftCluster: ${call} ignores its options, which are a ${typeof given} and not an object.`)
+    return options as Options
+  }
   if (!isObject(given) || isBuiltIn(given)) throw wrongType(`The options of ${call}`, 'an object', given)
 
   // An option may be inherited, or a getter of a class.
@@ -148,15 +154,22 @@ export function optionsFrom<Options>(given: Options | undefined, checks: Record<
 const MAXIMUM_WARNINGS = 100
 const warned = new Set<string>()
 
-function warnOfUnknown(name: string, known: string[], call: string): void {
-  const warning = `RaftCluster: ${call} has no option ${JSON.stringify(name)}.`
+function warnOnce(warning: string, hint = () => ''): void {
   if (warned.has(warning) || warned.size >= MAXIMUM_WARNINGS) return
   warned.add(warning)
+  console.warn(warning + hint())
+}
+
+function warnOfUnknown(name: string, known: string[], call: string): void {
+  warnOnce(`RaftCluster: ${call} has no option ${JSON.stringify(name)}.`, () => suggestionFor(name, known))
+}
+
+function suggestionFor(name: string, known: string[]): string {
   const [near] = known
     .map(one => ({ one, edits: distance(one.toLowerCase(), name.toLowerCase()) }))
     .filter(({ one, edits }) => edits <= Math.max(1, one.length / 3))
     .sort((first, second) => first.edits - second.edits)
-  console.warn(near ? `${warning} Did you mean "${near.one}"?` : warning)
+  return near ? ` Did you mean "${near.one}"?` : ''
 }
 
 /** The Levenshtein distance. */

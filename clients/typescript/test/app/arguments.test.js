@@ -237,6 +237,9 @@ for (const [message, call] of [
     ({ client }) => client.request('DELETE', '/v1/kv/k', { headers: new Headers({ 'If-Match': '"1"' }) })],
   ['The result of patch must be its argument or nothing, but is an object of type Promise.',
     ({ table }) => table.patch('k', async () => undefined)],
+  ['patch passes steps and not the row, so assigning count changes nothing. Use update.',
+    ({ table }) => table.patch('k', row => { row.count = 5 })],
+  ['by must be a number, but is undefined.', ({ row, run }) => run(row.add('c', undefined))],
 ]) {
   test(`an error says: ${message.slice(0, 55)}`, async () => {
     const { error, sent } = await attempt(call)
@@ -255,6 +258,15 @@ test('an unknown option gets one warning that names the nearest', async t => {
     'RaftCluster: put has no option "ifRevison". Did you mean "ifRevision"?',
     'RaftCluster: put has no option "tenant".',
   ])
+})
+
+test('options that a call has always ignored cause no error', async t => {
+  const warn = t.mock.method(console, 'warn', () => undefined)
+  const { table, row, sent } = open()
+  await Promise.all(['a', 'b'].map(table.delete.bind(table)))
+  row.delete({ ifRevision: 3 })
+  assert.equal(sent.length, 2)
+  assert.equal(warn.mock.calls.at(-1).arguments[0], 'RaftCluster: row.delete has no option "ifRevision".')
 })
 
 test('options may be inherited, null, or the false of a condition', async () => {
