@@ -117,7 +117,8 @@ public partial class RaftClusterClient : IDisposable
 
     /// <summary>
     /// Returns a client for the rows of a table, read and written as a plain class or record. It uses .NET's web
-    /// defaults for JSON, so a property <c>UnitPrice</c> is the column <c>unitPrice</c>.
+    /// defaults for JSON, so a property <c>UnitPrice</c> is the column <c>unitPrice</c>. Public fields, and properties
+    /// with a private setter or none, are columns too.
     /// </summary>
     /// <param name="name">The table's name.</param>
     /// <exception cref="NotSupportedException">
@@ -125,7 +126,7 @@ public partial class RaftClusterClient : IDisposable
     /// </exception>
     [RequiresUnreferencedCode(WebJson.UsesReflection)]
     [RequiresDynamicCode(WebJson.UsesReflection)]
-    public virtual TableClient<T> Table<T>(string name) => Table(name, WebJson.TypeOf<T>());
+    public virtual TableClient<T> Table<T>(string name) => Table(name, WebJson.RowTypeOf<T>());
 
     /// <summary>
     /// Returns a client for the rows of a table, read and written as <typeparamref name="T"/>, without reflection.

@@ -52,7 +52,7 @@ public sealed record Row(
     /// <exception cref="JsonException">The value is not valid JSON for the type.</exception>
     [RequiresUnreferencedCode(WebJson.UsesReflection)]
     [RequiresDynamicCode(WebJson.UsesReflection)]
-    public T As<T>() => As(WebJson.TypeOf<T>());
+    public T As<T>() => As(WebJson.RowTypeOf<T>());
 
     /// <summary>The value, read as JSON without reflection.</summary>
     /// <param name="type">

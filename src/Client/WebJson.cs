@@ -1,22 +1,104 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
 /// <summary>The JSON metadata of the overloads that take none: reflection, with .NET's web defaults.</summary>
+[RequiresUnreferencedCode(UsesReflection)]
+[RequiresDynamicCode(UsesReflection)]
 internal static class WebJson
 {
     internal const string UsesReflection = "It reads rows by reflection. Use the overload that takes a JsonTypeInfo.";
 
-    [RequiresUnreferencedCode(UsesReflection)]
-    [RequiresDynamicCode(UsesReflection)]
-    internal static JsonTypeInfo<T> TypeOf<T>() =>
+    private const BindingFlags Declared =
+        BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
+
+    private static JsonSerializerOptions? _forRows;
+
+    /// <summary>With exactly the web defaults, as subscriptions have always read their events.</summary>
+    internal static JsonTypeInfo<T> TypeOf<T>() => TypeIn<T>(static () => JsonSerializerOptions.Web);
+
+    /// <summary>
+    /// For rows that are read, changed and written back. The web defaults alone would skip public fields, and never
+    /// read a property without a public setter, so that an update would overwrite its value.
+    /// </summary>
+    internal static JsonTypeInfo<T> RowTypeOf<T>() =>
+        TypeIn<T>(static () =>
+        {
+            if (_forRows is null)
+            {
+                var options = new JsonSerializerOptions(JsonSerializerDefaults.Web)
+                {
+                    IncludeFields = true,
+                    TypeInfoResolver = new DefaultJsonTypeInfoResolver { Modifiers = { KeepAllData } },
+                };
+                options.MakeReadOnly();
+                _forRows = options;
+            }
+
+            return _forRows;
+        });
+
+    private static JsonTypeInfo<T> TypeIn<T>(Func<JsonSerializerOptions> options) =>
         JsonSerializer.IsReflectionEnabledByDefault
-            ? (JsonTypeInfo<T>)JsonSerializerOptions.Web.GetTypeInfo(typeof(T))
+            ? (JsonTypeInfo<T>)options().GetTypeInfo(typeof(T))
             : throw new NotSupportedException(
                 $"Rows can't be mapped to {typeof(T).Name} by reflection, because this application has turned it off "
                     + "for JSON, as PublishAot and PublishTrimmed do. Add the type to a JsonSerializerContext, and use "
                     + "the overload that takes its JsonTypeInfo."
             );
+
+    private static void KeepAllData(JsonTypeInfo type)
+    {
+        foreach (var property in type.Properties.Where(static one => one is { Get: not null, Set: null }))
+        {
+            property.Set = SetterOf(property.AttributeProvider);
+        }
+
+        if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })
+        {
+            var own = type.OnSerializing;
+            type.OnSerializing = value =>
+            {
+                RejectDerived(type, value.GetType());
+                own?.Invoke(value);
+            };
+        }
+    }
+
+    /// <summary>Null for a computed property, which has no data of its own.</summary>
+    private static Action<object, object?>? SetterOf(ICustomAttributeProvider? member) =>
+        member switch
+        {
+            FieldInfo field => field.SetValue,
+            PropertyInfo { SetMethod: not null } property => property.SetValue,
+            PropertyInfo property
+                when property.DeclaringType!.GetField($"<{property.Name}>k__BackingField", Declared) is { } field =>
+                field.SetValue,
+            _ => null,
+        };
+
+    private static void RejectDerived(JsonTypeInfo declared, Type actual)
+    {
+        if (actual == declared.Type)
+        {
+            return;
+        }
+
+        // A derived type that has data of its own would be stored without it. A proxy has none.
+        var lost = declared
+            .Options.GetTypeInfo(actual)
+            .Properties.FirstOrDefault(one =>
+                one is { Get: not null, Set: not null } && declared.Properties.All(known => known.Name != one.Name)
+            );
+        if (lost is not null)
+        {
+            throw new NotSupportedException(
+                $"A {actual.Name} can't be stored as a {declared.Type.Name}, which lacks its property '{lost.Name}'. "
+                    + $"Mark {declared.Type.Name} with [JsonDerivedType(typeof({actual.Name}), \"{actual.Name}\")]."
+            );
+        }
+    }
 }

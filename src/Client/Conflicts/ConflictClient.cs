@@ -187,7 +187,7 @@ public sealed class ConflictClient
         string key,
         Func<IReadOnlyList<T>, T> merge,
         CancellationToken cancellation = default
-    ) => ResolveAsync(table, key, WebJson.TypeOf<T>(), merge, cancellation);
+    ) => ResolveAsync(table, key, WebJson.RowTypeOf<T>(), merge, cancellation);
 
     /// <summary>Merges all concurrent versions of a row into one.</summary>
     /// <typeparam name="T">The row type.</typeparam>

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
@@ -77,7 +78,11 @@ internal static class AbsentFields
             }
             else if (
                 shape.Property(fields, name) is { } property
-                && (found is null || !JsonNode.DeepEquals(read, value) || (storedName is null && property.IsRequired))
+                && (
+                    found is null
+                    || !JsonNode.DeepEquals(read, value)
+                    || (storedName is null && MustBeStored(property, value))
+                )
             )
             {
                 var added = target[storedName ?? name] = value?.DeepClone();
@@ -90,6 +95,22 @@ internal static class AbsentFields
         }
 
         return isPartial;
+    }
+
+    /// <summary>
+    /// An initializer such as <c>DateTime.Today</c> gives another value tomorrow, although two readings agree now. So
+    /// any time counts as generated, except those that stand for "not set".
+    /// </summary>
+    private static bool MustBeStored(JsonPropertyInfo property, JsonNode? value)
+    {
+        var type = Nullable.GetUnderlyingType(property.PropertyType) ?? property.PropertyType;
+        var isTime = type == typeof(DateTime) || type == typeof(DateTimeOffset) || type == typeof(DateOnly);
+        return property.IsRequired
+            || (
+                isTime
+                && value?.ToJsonString() is ['"', _, _, _, _, '-', ..] time
+                && time[1..5] is not ("0001" or "1970" or "9999")
+            );
     }
 
     /// <summary>

@@ -36,24 +36,22 @@ internal static class ElementOrigins
             }
         }
 
-        // A value that only one removed element has, such as an id, is a vote for it. So is the position.
+        // An element keeps its identity: a value that only one removed element has. If that element has text, only
+        // text counts, because numbers are equal by chance. Without such a value it is new, and is written whole.
         var removed = unused.Values.SelectMany(static equal => equal).ToHashSet();
         var owners = removed
-            .SelectMany(from =>
-                Fields(before[from])
-                    .Where(field => stored[from] is JsonObject fields && shape.NameIn(fields, field.Name) is not null)
-                    .Select(field => (field, from))
-            )
+            .SelectMany(from => IdentifyingFields(stored[from], before[from], shape).Select(field => (field, from)))
             .ToLookup(static one => one.field, static one => one.from);
         var candidates = added
             .SelectMany(to =>
-                Fields(after[to])
-                    .Where(field => owners[field].Count() == 1)
-                    .Select(field => (From: owners[field].First(), To: to, Weight: WeightOf(field.Value)))
-                    .Append((From: to, To: to, Weight: 1))
+                after[to] is JsonArray
+                    ? [(From: to, To: to)]
+                    : Fields(after[to])
+                        .Where(field => owners[field].Count() == 1)
+                        .Select(field => (From: owners[field].First(), To: to))
             )
-            .GroupBy(static vote => (vote.From, vote.To), static vote => vote.Weight)
-            .OrderByDescending(static votes => votes.Sum())
+            .CountBy(static vote => vote)
+            .OrderByDescending(static votes => (votes.Value, votes.Key.From == votes.Key.To))
             .Select(static votes => votes.Key)
             .ToList();
         foreach (var (from, to) in candidates)
@@ -68,14 +66,18 @@ internal static class ElementOrigins
         return pairs;
     }
 
-    /// <summary>Text identifies an element best. Numbers, and above all Booleans, may be equal by chance.</summary>
-    private static int WeightOf(string json) =>
-        json[0] switch
-        {
-            '"' => 100,
-            't' or 'f' or 'n' => 1,
-            _ => 10,
-        };
+    private static List<(string Name, string Value)> IdentifyingFields(
+        JsonNode? stored,
+        JsonNode? read,
+        JsonShape shape
+    )
+    {
+        var present = Fields(read)
+            .Where(field => stored is JsonObject fields && shape.NameIn(fields, field.Name) is not null)
+            .Where(static field => field.Value is not ("true" or "false" or "null"))
+            .ToList();
+        return present.FindAll(static field => field.Value[0] == '"') is [_, ..] texts ? texts : present;
+    }
 
     private static string Text(JsonNode? node) => node?.ToJsonString() ?? "null";
 

@@ -103,6 +103,32 @@ public sealed partial class AbsentFieldTests : AccountTests
         );
     }
 
+    [Theory]
+    [InlineData("{'name':'a'}")]
+    [InlineData("{'name':'a','count':0}")]
+    public async Task Element_that_replaces_another_has_all_its_fields(string old)
+    {
+        await StoreAsync($"{{'items':[{old}]}}");
+        var trees = Client.Table("t", TypeOf<Tree>(_settings[3]));
+
+        await trees.UpdateAsync("1", one => one! with { Items = [new() { Name = "b" }] }, null, Cancellation);
+
+        Assert.Equal(
+            "{'items':[{'name':'b','count':0,'on':true,'style':{'size':3,'bold':false}}]}",
+            await StoredAsync()
+        );
+    }
+
+    [Fact]
+    public async Task Date_from_an_initializer_is_stored_unless_it_means_not_set()
+    {
+        await StoreAsync("{'name':'a'}");
+
+        await Client.Table<Visit>("t").UpdateAsync("1", one => one! with { Name = "b" }, null, Cancellation);
+
+        Assert.Equal("{'name':'b','day':'2027-01-03'}", await StoredAsync());
+    }
+
     private static JsonObject Generate(Random random, string name, int depth)
     {
         var tree = new JsonObject { ["name"] = name };
@@ -206,6 +232,13 @@ public sealed partial class AbsentFieldTests : AccountTests
     private sealed record Meta(bool Hidden = false)
     {
         public Guid Id { get; init; } = Guid.NewGuid();
+    }
+
+    private sealed record Visit(string Name, DateTime Seen)
+    {
+        public DateOnly Day { get; init; } = new(2027, 1, 3);
+
+        public DateTimeOffset Ends { get; init; } = DateTimeOffset.MaxValue;
     }
 
     private sealed record Shelf

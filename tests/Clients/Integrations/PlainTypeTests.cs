@@ -40,6 +40,30 @@ public sealed class PlainTypeTests : AccountTests
     }
 
     [Fact]
+    public async Task Update_keeps_fields_and_properties_without_a_public_setter()
+    {
+        await StoreAsync("{'balance':100,'tags':['x'],'size':{'item1':1,'item2':2}}");
+
+        await Client.Table<Wallet>("t").UpdateAsync("1", wallet => wallet!.Deposit(5, "y"), null, Cancellation);
+
+        Assert.Equal("{'balance':105,'tags':['x','y'],'size':{'item1':2,'item2':2}}", await StoredAsync());
+    }
+
+    [Fact]
+    public async Task Derived_object_that_would_lose_data_is_rejected()
+    {
+        await StoreAsync("{'name':'a'}");
+        var animals = Client.Table<Animal>("t");
+
+        var failed = await Assert.ThrowsAsync<NotSupportedException>(() =>
+            animals.PutAsync("1", new Dog("b", "pug"), null, Cancellation)
+        );
+
+        Assert.Contains("'breed'", failed.Message, StringComparison.Ordinal);
+        Assert.Equal("{'name':'a'}", await StoredAsync());
+    }
+
+    [Fact]
     public async Task Defaults_are_numbers_and_booleans_and_text_needs_quotes()
     {
         Column[] columns =
@@ -77,5 +101,25 @@ public sealed class PlainTypeTests : AccountTests
         public int UnitPrice { get; set; }
 
         public int Retries { get; init; } = 3;
+    }
+
+    private record Animal(string Name);
+
+    private sealed record Dog(string Name, string Breed) : Animal(Name);
+
+    private sealed class Wallet
+    {
+        public int Balance { get; private set; }
+
+        public List<string> Tags { get; } = [];
+
+        public (int Coins, int Notes) Size { get; private set; }
+
+        public Wallet Deposit(int amount, string tag)
+        {
+            (Balance, Size) = (Balance + amount, (Size.Coins + 1, Size.Notes));
+            Tags.Add(tag);
+            return this;
+        }
     }
 }
