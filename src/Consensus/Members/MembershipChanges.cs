@@ -413,6 +413,11 @@ internal sealed partial class MembershipChanges(
         }
 
         var inEffect = configurations.NewestUpTo(log, proposed.Index);
+        if (inEffect.Index > proposed.Index)
+        {
+            return new MembershipResponse.Unknown("a snapshot with later members has replaced its entry");
+        }
+
         if ((inEffect.Index, inEffect.Term) != (proposed.Index, proposed.Term))
         {
             return new MembershipResponse.NotLeader(); // Another leader's entry took its place.
