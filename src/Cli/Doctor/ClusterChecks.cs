@@ -340,7 +340,7 @@ internal static class ClusterChecks
                 MountFirst
                     + "Otherwise, to keep the older data, stop all nodes and run 'raftctl recover' on the data "
                     + $"directories of {names}, and of surviving nodes that are down: it chooses the most "
-                    + "complete one. To keep the newer data, empty those directories."
+                    + "complete one. To keep the newer data, move those directories aside."
             );
 
         // A node that was upgraded from an older release does not know the time of the first write, so its last write

@@ -32,9 +32,9 @@ internal static partial class ProtectionChecks
             return null;
         }
 
-        if (options.Insecure)
+        if (options.Insecure || IsLocalTestCopy(options, folder.Identity))
         {
-            LogDropped(log, options.Node, dropped);
+            LogDropped(log, options.Node, dropped, options.Insecure ? "--insecure" : "its loopback addresses");
             return null;
         }
 
@@ -65,6 +65,13 @@ internal static partial class ProtectionChecks
             : folder.Record(start);
     }
 
+    /// <summary>Scripts test a backup by restoring it on loopback, where a new cluster needs no protection.</summary>
+    private static bool IsLocalTestCopy(NodeOptions options, NodeIdentity identity) =>
+        identity.LastStart is { Restored: true }
+        && !LastStart.IsRemote(identity.SelfIn(members: null))
+        && !LastStart.IsRemote(new Member(options.Node, options.Http, options.Peer))
+        && IPAddress.IsLoopback(options.Listen ?? IPAddress.Loopback);
+
     private static LastStart InferLastStart(NodeOptions options, DataFolder folder)
     {
         var data = folder.Pinned.Path;
@@ -84,6 +91,6 @@ internal static partial class ProtectionChecks
         );
     }
 
-    [LoggerMessage(47, LogLevel.Warning, "node {Node} no longer has {Options}, and starts because of --insecure")]
-    private static partial void LogDropped(ILogger log, string node, string options);
+    [LoggerMessage(47, LogLevel.Warning, "node {Node} no longer has {Options}, and starts because of {Reason}")]
+    private static partial void LogDropped(ILogger log, string node, string options, string reason);
 }

@@ -124,9 +124,18 @@ public sealed class ProtectionTests : IDisposable
             Assert.Equal(ExitCode.Usage, await unfinished.Exited);
         }
 
-        Assert.Equal(ExitCode.Usage, await RunAsync("http"));
         await using var node = Start([.. printed.Select(word => word == "TOKEN-FILE" ? _folder.Sub("token") : word)]);
         Assert.Equal("secret", (await node.DoAsync("GET /v1/kv/a", Admin)).Text);
+    }
+
+    [Theory, Long]
+    [InlineData("http", ExitCode.Ok)]
+    [InlineData("remote-https tls clients", ExitCode.Usage)]
+    public async Task Restored_copy_starts_without_its_tokens_only_on_loopback(string options, int code)
+    {
+        _ = await RestoreAsync("http tokens", "127.0.0.1");
+
+        Assert.Equal(code, await RunAsync(options));
     }
 
     [Fact, Long]

@@ -105,7 +105,7 @@ function histories(add, nodes, reports) {
   } else if (older) {
     add('critical', 'history', `Data from an older incarnation of the cluster is on ${older}: a majority restarted with empty data directories.`,
       'If nodes have started without their volumes, mount those first. ' +
-        'Otherwise, to keep the older data, stop all nodes and recover from the data directories that have it. To keep the newer data, empty them.',
+        'Otherwise, to keep the older data, stop all nodes and recover from the data directories that have it. To keep the newer data, move those directories aside.',
       'raftctl doctor');
   } else {
     copies(add, nodes);

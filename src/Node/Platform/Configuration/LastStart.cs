@@ -52,6 +52,10 @@ public sealed record LastStart
     [JsonIgnore(Condition = IfUnset)]
     public bool Insecure { get; init; }
 
+    /// <summary>Whether this is the record of a backup's node, and no node has started on the restored data.</summary>
+    [JsonIgnore(Condition = IfUnset)]
+    public bool Restored { get; init; }
+
     internal bool Authenticates => AdminTokenFile is not null || TlsClientRequired;
 
     internal bool RequiresTls => TlsCert is not null && !TlsOptional;

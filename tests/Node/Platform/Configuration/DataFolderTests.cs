@@ -68,7 +68,7 @@ public sealed class DataFolderTests : IDisposable
     [Fact]
     public void The_identity_is_written_as_ever()
     {
-        Open(Identity());
+        Open(Identity() with { MadeWith = 9 });
 
         Assert.Equal(
             """
