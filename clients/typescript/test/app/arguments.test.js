@@ -212,7 +212,9 @@ for (const [name, { options, takes = [], ...slots }] of Object.entries(CALLS)) {
     }
     if (!options) return
     for (const wrong of ['prefix', 5, true, ['a'], new Map(), Promise.resolve({}), AbortSignal.abort()]) {
-      await check(options, wrong, undefined, 'The options of')
+      // Programs pass these calls to `map`, whose index they must go on ignoring.
+      const isIgnored = /\.get/.test(name) ? typeof wrong !== 'object' : name === 'Rows.delete' && wrong === 5
+      await check(options, wrong, isIgnored ? {} : undefined, 'The options of')
     }
   })
 }
