@@ -227,7 +227,7 @@ public sealed class RecoveredClusterTests : IAsyncLifetime
         await RecoverAsync(1);
     }
 
-    private Task FillAsync(int node, string w) =>
+    private Task<Answer[]> FillAsync(int node, string w) =>
         Task.WhenAll(Enumerable.Range(0, Count).Select(row => _nodes[node].DoAsync($"PUT {Rows}/k{row}?w={w} {{}}")));
 
     // An attempt that failed may have deleted the row.
