@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
@@ -11,9 +10,6 @@ namespace RaftCluster.Client;
 internal static class WebJson
 {
     internal const string UsesReflection = "It reads rows by reflection. Use the overload that takes a JsonTypeInfo.";
-
-    private const BindingFlags Declared =
-        BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     private static JsonSerializerOptions? _forRows;
 
@@ -54,7 +50,7 @@ internal static class WebJson
     {
         foreach (var property in type.Properties.Where(static one => one is { Get: not null, Set: null }))
         {
-            property.Set = SetterOf(property.AttributeProvider);
+            property.Set = ReadOnlyMembers.SetterOf(property);
         }
 
         if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })
@@ -68,18 +64,6 @@ internal static class WebJson
         }
     }
 
-    /// <summary>Null for a computed property, which has no data of its own.</summary>
-    private static Action<object, object?>? SetterOf(ICustomAttributeProvider? member) =>
-        member switch
-        {
-            FieldInfo field => field.SetValue,
-            PropertyInfo { SetMethod: not null } property => property.SetValue,
-            PropertyInfo property
-                when property.DeclaringType!.GetField($"<{property.Name}>k__BackingField", Declared) is { } field =>
-                field.SetValue,
-            _ => null,
-        };
-
     private static void RejectDerived(JsonTypeInfo declared, Type actual)
     {
         if (actual == declared.Type)
@@ -91,7 +75,8 @@ internal static class WebJson
         var lost = declared
             .Options.GetTypeInfo(actual)
             .Properties.FirstOrDefault(one =>
-                one is { Get: not null, Set: not null } && declared.Properties.All(known => known.Name != one.Name)
+                one is { Get: not null } and ({ Set: not null } or { AssociatedParameter: not null })
+                && declared.Properties.All(known => known.Name != one.Name)
             );
         if (lost is not null)
         {

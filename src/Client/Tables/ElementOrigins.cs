@@ -23,7 +23,7 @@ internal static class ElementOrigins
             .GroupBy(at => Text(before[at]))
             .ToDictionary(static equal => equal.Key, static equal => new Queue<int>(equal));
         List<(int From, int To)> pairs = [];
-        HashSet<int> added = [];
+        List<int> added = [];
         foreach (var (to, element) in after.Index())
         {
             if (unused.TryGetValue(Text(element), out var equal) && equal.TryDequeue(out var from))
@@ -32,33 +32,24 @@ internal static class ElementOrigins
             }
             else
             {
-                _ = added.Add(to);
+                added.Add(to);
             }
         }
 
-        // An element keeps its identity: a value that only one removed element has. If that element has text, only
-        // text counts, because numbers are equal by chance. Without such a value it is new, and is written whole.
+        // A changed element keeps its key, and a nested list its position. Any other is new, and is written whole.
         var removed = unused.Values.SelectMany(static equal => equal).ToHashSet();
-        var owners = removed
-            .SelectMany(from => IdentifyingFields(stored[from], before[from], shape).Select(field => (field, from)))
-            .ToLookup(static one => one.field, static one => one.from);
-        var candidates = added
-            .SelectMany(to =>
+        var owners = removed.ToLookup(from => KeyOf(stored[from], before[from], shape));
+        foreach (var to in added)
+        {
+            var from =
                 after[to] is JsonArray
-                    ? [(From: to, To: to)]
+                    ? to
                     : Fields(after[to])
                         .Where(field => owners[field].Count() == 1)
-                        .Select(field => (From: owners[field].First(), To: to))
-            )
-            .CountBy(static vote => vote)
-            .OrderByDescending(static votes => (votes.Value, votes.Key.From == votes.Key.To))
-            .Select(static votes => votes.Key)
-            .ToList();
-        foreach (var (from, to) in candidates)
-        {
-            if (removed.Contains(from) && added.Remove(to))
+                        .Select(field => owners[field].First())
+                        .FirstOrDefault(-1);
+            if (removed.Remove(from))
             {
-                _ = removed.Remove(from);
                 pairs.Add((from, to));
             }
         }
@@ -66,18 +57,16 @@ internal static class ElementOrigins
         return pairs;
     }
 
-    private static List<(string Name, string Value)> IdentifyingFields(
-        JsonNode? stored,
-        JsonNode? read,
-        JsonShape shape
-    )
-    {
-        var present = Fields(read)
+    /// <summary>The first stored field that is text or an id. Other numbers are equal by chance.</summary>
+    private static (string Name, string Value)? KeyOf(JsonNode? stored, JsonNode? read, JsonShape shape) =>
+        Fields(read)
             .Where(field => stored is JsonObject fields && shape.NameIn(fields, field.Name) is not null)
-            .Where(static field => field.Value is not ("true" or "false" or "null"))
-            .ToList();
-        return present.FindAll(static field => field.Value[0] == '"') is [_, ..] texts ? texts : present;
-    }
+            .Where(static field => !field.Name.StartsWith('$') && field.Value is not ("true" or "false" or "null"))
+            .Where(static field =>
+                field.Value[0] == '"' || field.Name.EndsWith("id", StringComparison.OrdinalIgnoreCase)
+            )
+            .Cast<(string, string)?>()
+            .FirstOrDefault();
 
     private static string Text(JsonNode? node) => node?.ToJsonString() ?? "null";
 

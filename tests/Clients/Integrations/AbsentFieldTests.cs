@@ -120,6 +120,22 @@ public sealed partial class AbsentFieldTests : AccountTests
     }
 
     [Fact]
+    public async Task Element_with_another_key_is_new_although_other_text_is_equal()
+    {
+        await StoreAsync("{'items':[{'name':'a','note':'n'}]}");
+        var trees = Client.Table("t", TypeOf<Tree>(_settings[3]));
+
+        await trees.UpdateAsync(
+            "1",
+            one => one! with { Items = [new() { Name = "b", Note = "n" }] },
+            null,
+            Cancellation
+        );
+
+        Assert.Contains("'count':0,'on':true", await StoredAsync(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Date_from_an_initializer_is_stored_unless_it_means_not_set()
     {
         await StoreAsync("{'name':'a'}");

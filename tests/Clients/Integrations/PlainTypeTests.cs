@@ -50,6 +50,27 @@ public sealed class PlainTypeTests : AccountTests
     }
 
     [Fact]
+    public async Task Update_fills_the_collections_and_fields_behind_properties()
+    {
+        await StoreAsync("{'owner':'a','counts':{'Tea':1},'notes':['x'],'tags':null,'total':100}");
+
+        await Client.Table<Basket>("t").UpdateAsync("1", basket => basket!.Add("tea"), null, Cancellation);
+
+        Assert.Equal(
+            "{'owner':'a','counts':{'Tea':2},'notes':['x','tea'],'tags':['tea'],'total':101}",
+            await StoredAsync()
+        );
+    }
+
+    [Fact]
+    public void Type_with_a_view_that_cannot_be_read_back_is_rejected()
+    {
+        var failed = Assert.Throws<NotSupportedException>(() => Client.Table<Shelf>("t"));
+
+        Assert.Contains("'books'", failed.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Derived_object_that_would_lose_data_is_rejected()
     {
         await StoreAsync("{'name':'a'}");
@@ -106,6 +127,38 @@ public sealed class PlainTypeTests : AccountTests
     private record Animal(string Name);
 
     private sealed record Dog(string Name, string Breed) : Animal(Name);
+
+    private sealed record Shelf
+    {
+        public IReadOnlyList<string> Books { get; } = [];
+    }
+
+    private sealed class Basket(IReadOnlyList<string>? history, string owner)
+    {
+        private readonly List<string> _notes = [];
+        private int _total;
+
+        public string Owner { get; } = owner;
+
+        public IReadOnlyList<string>? History { get; } = history;
+
+        public Dictionary<string, int> Counts { get; } = new(StringComparer.OrdinalIgnoreCase);
+
+        public IReadOnlyList<string> Notes => _notes;
+
+        public List<string> Tags { get; } = [];
+
+        public int Total => _total;
+
+        public Basket Add(string item)
+        {
+            Counts[item]++;
+            _notes.Add(item);
+            Tags.Add(item);
+            _total++;
+            return this;
+        }
+    }
 
     private sealed class Wallet
     {
