@@ -197,4 +197,17 @@ def check_data(programs, folder):
 
 def check_backups(programs, folder):
     """Yields the differences of a cluster that the release restored, and of those that are restored from its archives."""
-    return Archives(programs, folder).compare_restored("restored")
+    record = Archives(programs, folder)
+    expect_later_denial(record.sample["stages"])
+    return record.compare_restored("restored")
+
+
+def expect_later_denial(stages):
+    """A closed security hole: 0.4.0's restore to a time let in a user whom the issuer had denied after that time."""
+    paths = ("/v1/tables/notes/rows/eve/1", "/v1/issuers/shop")
+    denied = {question["path"]: question["answer"] for question in stages["continued"] if question["path"] in paths}
+    # The repeated denial has a revision of its own.
+    del denied["/v1/issuers/shop"]["body"]["revision"]
+    for question in stages["to a time"]:
+        if question["path"] in denied:
+            question["answer"] = denied[question["path"]]

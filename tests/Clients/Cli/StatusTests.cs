@@ -205,14 +205,14 @@ public sealed class StatusTests
     {
         await using var node = await FakeNode.StartAsync();
         var gone = await FakeNode.StartAsync();
-        var members = $$"""[{"id":"n2","url":"{{gone.Url}}"}],"stateVersion":{{version}},"ownStateVersion":9""";
+        var members = $$"""[{"id":"n2","url":"{{gone.Url}}"}],"stateVersion":{{version}},"ownStateVersion":10""";
         await gone.DisposeAsync();
         _ = node.On("GET", "/v1/cluster", 200, View("n1", "leader", 50, 50, "aa", members));
         var prompt = new Prompt { Endpoints = node.Url };
 
         _ = await prompt.RunAsync("status");
 
-        Assert.Contains($"state version {version} of 9: {expected}", prompt.Lines);
+        Assert.Contains($"state version {version} of 10: {expected}", prompt.Lines);
     }
 
     [Fact]
