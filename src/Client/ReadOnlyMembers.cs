@@ -1,7 +1,6 @@
 using System.Collections;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
-using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
@@ -34,22 +33,72 @@ internal static class ReadOnlyMembers
         };
     }
 
-    /// <summary>The compiler's field, or one that is named as <c>_tags</c> is for <c>Tags</c>.</summary>
+    /// <summary>Rejects a member that the serializer would write, but could never read.</summary>
+    internal static void RejectWrapper(JsonPropertyInfo property)
+    {
+        if (IsWrapper(property.PropertyType) && (property.Set is not null || property.AssociatedParameter is not null))
+        {
+            throw Unreadable(property);
+        }
+    }
+
+    /// <summary>Null if the property is computed, or only a second name of another member.</summary>
     private static FieldInfo? FieldBehind(PropertyInfo property)
     {
-        var camel = JsonNamingPolicy.CamelCase.ConvertName(property.Name);
-        string[] names = [$"<{property.Name}>k__BackingField", $"_{camel}", camel];
-        return names
-            .Select(name => property.DeclaringType!.GetField(name, Declared))
-            .FirstOrDefault(field =>
-                field is { IsPublic: false }
-                && (field.FieldType == property.PropertyType || HoldsElementsOf(field.FieldType, property.PropertyType))
-            );
+        var type = property.DeclaringType!;
+        var field = type.GetField($"<{property.Name}>k__BackingField", Declared) ?? FieldReturnedBy(property);
+        var isOwn =
+            field is { IsPublic: false }
+            && !field.IsDefined(typeof(JsonIncludeAttribute))
+            && !type.GetProperties(Declared).Any(other => other.CanWrite && FieldReturnedBy(other) == field);
+        return isOwn ? field : null;
+    }
+
+    /// <summary>
+    /// The field of a getter that is exactly <c>_tags</c> or <c>_tags.AsReadOnly()</c>. Only its code tells: reading the
+    /// result of <c>_price * 1.2m</c> back into its field would corrupt it.
+    /// </summary>
+    private static FieldInfo? FieldReturnedBy(PropertyInfo property)
+    {
+        const byte LoadThis = 0x02,
+            LoadField = 0x7B,
+            Call = 0x28,
+            CallVirtual = 0x6F,
+            Return = 0x2A;
+
+        // A debug build begins a block with a no-op, and returns through a local variable.
+        var code = (property.GetMethod?.GetMethodBody()?.GetILAsByteArray()).AsSpan().TrimStart((byte)0);
+        if (code is not [LoadThis, LoadField, _, _, _, _, .. var rest])
+        {
+            return null;
+        }
+
+        var (module, generics) = (property.Module, property.DeclaringType!.GetGenericArguments());
+        if (
+            rest is [Call or CallVirtual, _, _, _, _, ..]
+            && module.ResolveMethod(BitConverter.ToInt32(rest[1..]), generics, null)?.Name == "AsReadOnly"
+        )
+        {
+            rest = rest[5..];
+        }
+
+        return
+            rest is [Return] or [0x0A, 0x2B, 0x00, 0x06, Return]
+            && module.ResolveField(BitConverter.ToInt32(code[2..]), generics, null) is { } field
+            && (field.FieldType == property.PropertyType || HoldsElementsOf(field.FieldType, property.PropertyType))
+            ? field
+            : null;
     }
 
     private static bool HoldsElementsOf(Type field, Type property) =>
         MutableCollectionOf(field) is { } collection
         && property.IsAssignableTo(typeof(IEnumerable<>).MakeGenericType(collection.GenericTypeArguments));
+
+    private static NotSupportedException Unreadable(JsonPropertyInfo property) =>
+        new(
+            $"{property.DeclaringType.Name}'s property '{property.Name}' can't be read back from a row. Let it return a "
+                + "private collection, as in 'IReadOnlyList<T> Tags => _tags', or mark it [JsonIgnore]."
+        );
 
     private static Action<object, object?> SetterOf(JsonPropertyInfo property, FieldInfo field)
     {
@@ -57,17 +106,22 @@ internal static class ReadOnlyMembers
         var collection = MutableCollectionOf(field.FieldType);
 
         // A read-only view may show another field, which the type's own methods change.
-        if (IsWrapper(type) || (collection is null && type.IsAbstract))
+        if (collection is null && type.IsAbstract)
         {
-            throw new NotSupportedException(
-                $"{field.DeclaringType!.Name}'s property '{property.Name}' can't be read back from a row. Give it a "
-                    + "setter, which may be private, and a type such as IReadOnlyList<T>, or mark it [JsonIgnore]."
-            );
+            throw Unreadable(property);
         }
 
+        // An initializer may name a static collection, which all rows would then share.
+        var statics = field.DeclaringType!.GetFields(
+            BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic
+        );
         return (owner, value) =>
         {
-            if (collection is not null && field.GetValue(owner) is { } target)
+            if (
+                collection is not null
+                && field.GetValue(owner) is { } target
+                && !Array.Exists(statics, one => ReferenceEquals(one.GetValue(null), target))
+            )
             {
                 Fill(target, collection, value as IEnumerable);
             }

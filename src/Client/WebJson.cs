@@ -53,6 +53,11 @@ internal static class WebJson
             property.Set = ReadOnlyMembers.SetterOf(property);
         }
 
+        foreach (var property in type.Properties.Where(static one => one.CustomConverter is null))
+        {
+            ReadOnlyMembers.RejectWrapper(property);
+        }
+
         if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })
         {
             var own = type.OnSerializing;

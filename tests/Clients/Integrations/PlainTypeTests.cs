@@ -63,11 +63,23 @@ public sealed class PlainTypeTests : AccountTests
     }
 
     [Fact]
+    public async Task Reading_changes_neither_a_computed_field_nor_a_shared_list()
+    {
+        await StoreAsync("{'price':120,'roles':['admin']}");
+
+        var offer = (await Client.Table<Offer>("t").GetAsync("1", null, Cancellation)).Row!.Value;
+
+        Assert.Equal((120, "admin"), (offer.Price, Assert.Single(offer.Roles)));
+        Assert.Empty(new Offer(100).Roles);
+    }
+
+    [Fact]
     public void Type_with_a_view_that_cannot_be_read_back_is_rejected()
     {
         var failed = Assert.Throws<NotSupportedException>(() => Client.Table<Shelf>("t"));
 
         Assert.Contains("'books'", failed.Message, StringComparison.Ordinal);
+        Assert.Throws<NotSupportedException>(() => Client.Table<Crate>("t"));
     }
 
     [Fact]
@@ -128,6 +140,21 @@ public sealed class PlainTypeTests : AccountTests
 
     private sealed record Dog(string Name, string Breed) : Animal(Name);
 
+    private sealed record Crate(System.Collections.ObjectModel.ReadOnlyCollection<int> Sizes);
+
+    private sealed class Offer(int price)
+    {
+        private static readonly List<string> _noRoles = [];
+        private readonly int _price = price;
+
+        public Offer()
+            : this(100) { }
+
+        public int Price => _price + 20;
+
+        public List<string> Roles { get; } = _noRoles;
+    }
+
     private sealed record Shelf
     {
         public IReadOnlyList<string> Books { get; } = [];
@@ -136,7 +163,7 @@ public sealed class PlainTypeTests : AccountTests
     private sealed class Basket(IReadOnlyList<string>? history, string owner)
     {
         private readonly List<string> _notes = [];
-        private int _total;
+        private int _count;
 
         public string Owner { get; } = owner;
 
@@ -148,14 +175,14 @@ public sealed class PlainTypeTests : AccountTests
 
         public List<string> Tags { get; } = [];
 
-        public int Total => _total;
+        public int Total => _count;
 
         public Basket Add(string item)
         {
             Counts[item]++;
             _notes.Add(item);
             Tags.Add(item);
-            _total++;
+            _count++;
             return this;
         }
     }
