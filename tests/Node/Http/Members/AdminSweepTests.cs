@@ -13,7 +13,7 @@ public sealed class AdminSweepTests
     private const int CasesAtOnce = 6;
 
     private static readonly string[] _groups = ["member", "leader", "failover", "node", "upgrade", "rolling-restart"];
-    private static readonly string[] _readOnly = ["member list", "leader show"];
+    private static readonly string[] _readOnly = ["member list", "leader show", "node can-stop"];
 
     // ID is the wrong member, URL and PEER are unused addresses, and TAKEN is another member's peer address.
     private static readonly (string Name, string Arguments)[] _commands =
