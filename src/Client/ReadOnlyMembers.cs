@@ -28,6 +28,7 @@ internal static class ReadOnlyMembers
             _ when isIgnored || property.AssociatedParameter is not null => null,
             PropertyInfo { SetMethod: not null } settable => settable.SetValue,
             PropertyInfo getOnly when FieldBehind(getOnly) is { } field => SetterOf(property, field),
+            PropertyInfo computed when UsesUnstoredField(computed) => throw Unreadable(property),
             FieldInfo field => SetterOf(property, field),
             _ => null,
         };
@@ -90,6 +91,18 @@ internal static class ReadOnlyMembers
             : null;
     }
 
+    /// <summary>Whether a getter uses private data that no member stores, as <c>_tags.ToArray()</c> does.</summary>
+    private static bool UsesUnstoredField(PropertyInfo property)
+    {
+        var type = property.DeclaringType!;
+        var code = property.GetMethod?.GetMethodBody()?.GetILAsByteArray() ?? [];
+        return type.GetFields(Declared)
+            .Where(static field => !field.IsPublic && !field.IsDefined(typeof(JsonIncludeAttribute)))
+            .Where(field => code.AsSpan().IndexOf(BitConverter.GetBytes(field.MetadataToken)) >= 0)
+            .Except(type.GetProperties(Declared).Select(FieldReturnedBy))
+            .Any();
+    }
+
     private static bool HoldsElementsOf(Type field, Type property) =>
         MutableCollectionOf(field) is { } collection
         && property.IsAssignableTo(typeof(IEnumerable<>).MakeGenericType(collection.GenericTypeArguments));
@@ -97,7 +110,8 @@ internal static class ReadOnlyMembers
     private static NotSupportedException Unreadable(JsonPropertyInfo property) =>
         new(
             $"{property.DeclaringType.Name}'s property '{property.Name}' can't be read back from a row. Let it return a "
-                + "private collection, as in 'IReadOnlyList<T> Tags => _tags', or mark it [JsonIgnore]."
+                + "private field unchanged, as in 'IReadOnlyList<T> Tags => _tags'. Or mark it [JsonIgnore], and any "
+                + "field that has its data [JsonInclude]."
         );
 
     private static Action<object, object?> SetterOf(JsonPropertyInfo property, FieldInfo field)

@@ -63,14 +63,14 @@ public sealed class PlainTypeTests : AccountTests
     }
 
     [Fact]
-    public async Task Reading_changes_neither_a_computed_field_nor_a_shared_list()
+    public async Task Reading_fills_no_shared_list()
     {
-        await StoreAsync("{'price':120,'roles':['admin']}");
+        await StoreAsync("{'roles':['admin']}");
 
         var offer = (await Client.Table<Offer>("t").GetAsync("1", null, Cancellation)).Row!.Value;
 
-        Assert.Equal((120, "admin"), (offer.Price, Assert.Single(offer.Roles)));
-        Assert.Empty(new Offer(100).Roles);
+        Assert.Equal("admin", Assert.Single(offer.Roles));
+        Assert.Empty(new Offer().Roles);
     }
 
     [Fact]
@@ -80,6 +80,7 @@ public sealed class PlainTypeTests : AccountTests
 
         Assert.Contains("'books'", failed.Message, StringComparison.Ordinal);
         Assert.Throws<NotSupportedException>(() => Client.Table<Crate>("t"));
+        Assert.Throws<NotSupportedException>(() => Client.Table<Taxed>("t"));
     }
 
     [Fact]
@@ -142,15 +143,18 @@ public sealed class PlainTypeTests : AccountTests
 
     private sealed record Crate(System.Collections.ObjectModel.ReadOnlyCollection<int> Sizes);
 
-    private sealed class Offer(int price)
+    private sealed class Taxed
     {
-        private static readonly List<string> _noRoles = [];
-        private readonly int _price = price;
-
-        public Offer()
-            : this(100) { }
+        private int _price;
 
         public int Price => _price + 20;
+
+        public void Raise() => _price++;
+    }
+
+    private sealed class Offer
+    {
+        private static readonly List<string> _noRoles = [];
 
         public List<string> Roles { get; } = _noRoles;
     }
