@@ -15,6 +15,7 @@ public sealed partial class BackgroundTaskLintTests
         "_attempt",
         "_lastSent",
         "_written",
+        "_nextSurvey",
         // The log shares a probe among all who wait for it, and never fails it.
         "_probe",
     ];

@@ -35,7 +35,7 @@ internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
     private readonly Lock _gate = new();
 
     /// <summary>The survey that has yet to start; null if no caller waits for one.</summary>
-    private Task<RedundancyReport>? _next;
+    private Task<RedundancyReport>? _nextSurvey;
     private long? _startedAt;
     private volatile RedundancyReport? _finished;
 
@@ -47,11 +47,13 @@ internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
     {
         lock (_gate)
         {
-            return _next ??= StartAsync(_startedAt is { } last ? _spacing - node.Time.GetElapsedTime(last) : default);
+            return _nextSurvey ??= StartAsync(
+                _startedAt is { } last ? _spacing - node.Time.GetElapsedTime(last) : default
+            );
         }
     }
 
-    /// <summary>For the leader's metrics; null on any other node. It is true until a survey has finished.</summary>
+    /// <summary>For the leader's metrics; null on any other node. It is true unless a survey has succeeded.</summary>
     public async ValueTask<bool?> IsDegradedAsync(CancellationToken cancellation)
     {
         if (node.Consensus.Leadership.Role != Role.Leader)
@@ -64,7 +66,7 @@ internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
         await survey
             .WaitAsync(_scrapeWait, node.Time, cancellation)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return _finished?.Verdict.IsDegraded ?? true;
+        return survey.IsFaulted || (_finished?.Verdict.IsDegraded ?? true);
     }
 
     private async Task<RedundancyReport> StartAsync(TimeSpan pause)
@@ -73,7 +75,7 @@ internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
             .ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
         lock (_gate)
         {
-            (_next, _startedAt) = (null, node.Time.GetTimestamp());
+            (_nextSurvey, _startedAt) = (null, node.Time.GetTimestamp());
         }
 
         return _finished = await SurveyAsync();

@@ -346,7 +346,8 @@ public sealed class SharedExpiryTests
         Assert.Contains("\"currentTerm\":", before, StringComparison.Ordinal);
         Assert.DoesNotContain("\"currentTerm\":", after, StringComparison.Ordinal);
         var start = after.IndexOf("{\"kind\"", StringComparison.Ordinal);
-        var json = after[start..(after.IndexOf("}]}", start, StringComparison.Ordinal) + 3)];
+        var reader = new System.Text.Json.Utf8JsonReader(System.Text.Encoding.UTF8.GetBytes(after[start..]));
+        var json = System.Text.Json.JsonElement.ParseValue(ref reader).GetRawText();
         var header = BackupHeader.Read(System.Text.Encoding.UTF8.GetBytes(json));
         Assert.Equal(5, header.StateVersion);
         Assert.InRange(header.CurrentTerm, header.Term, long.MaxValue);
