@@ -1,10 +1,10 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using RaftCluster.Cli.Up;
 using RaftCluster.Client;
 using RaftCluster.Shared;
@@ -59,7 +59,7 @@ internal static class ScratchNode
                 $"--peer={peer}",
             ];
             var program = NodeProgram.Find();
-            var start = program.Start(["backup", "restore", .. archive, .. nodeArguments, "--keep-revision"]);
+            var start = program.Start(["backup", "restore", .. archive, .. nodeArguments, "--keep-revision", "--json"]);
             start.RedirectStandardOutput = true;
             var (code, isMissing, revision) = await WhileRunningAsync(
                 start,
@@ -180,8 +180,7 @@ internal static class ScratchNode
     }
 
     /// <summary>
-    /// Waits for the restore and returns its exit code. Of its output, it prints only the lines that say how new the
-    /// restored rows are. The others are about starting a cluster.
+    /// Waits for the restore and returns its exit code. Of its result, it prints only how new the restored rows are.
     /// </summary>
     private static async Task<(int Code, bool IsTableMissing, long? Revision)> ShowRestoreAsync(
         CommandContext context,
@@ -189,26 +188,32 @@ internal static class ScratchNode
         string table
     )
     {
-        var isMissing = false;
-        long? revision = null;
-        while (await restore.StandardOutput.ReadLineAsync(context.Cancellation) is { } line)
+        var output = await restore.StandardOutput.ReadToEndAsync(context.Cancellation);
+        await restore.WaitForExitAsync(context.Cancellation);
+        if (restore.ExitCode != 0)
         {
-            isMissing |= line == $"missing    {table}";
-
-            // Repeated revocations make a revision, which the live cluster has used for another write.
-            if (line.Split(' ', StringSplitOptions.RemoveEmptyEntries) is ["repeated", .., var last])
-            {
-                revision = long.Parse(last, CultureInfo.InvariantCulture);
-            }
-
-            if (line.Split(' ')[0] is "reaches" or "leaderless")
-            {
-                await context.Terminal.Error.WriteLineAsync(line);
-            }
+            return (restore.ExitCode, false, null);
         }
 
-        await restore.WaitForExitAsync(context.Cancellation);
-        return (restore.ExitCode, isMissing, revision);
+        var result = JsonNode.Parse(output)!;
+        if (result["time"] is { } time)
+        {
+            await context.Terminal.Error.WriteLineAsync($"reaches    {time}, the time of its last log entry");
+        }
+
+        foreach (
+            var (name, rows) in (result["leaderless"]?.AsObject() ?? []).Where(one => one.Value!["file"] is not null)
+        )
+        {
+            await context.Terminal.Error.WriteLineAsync(
+                $"leaderless {name}: {rows!["rows"]} rows, as they were when {rows["file"]} was made"
+                    + (rows["mayLackRows"] is null ? "" : "; too few replicas responded, so rows may be missing")
+            );
+        }
+
+        // Repeated revocations make a revision, which the live cluster has used for another write.
+        var revision = (bool?)result["access"]?["repeated"] is true ? (long?)result["revision"] : null;
+        return (0, result["leaderless"]?[table]?["missing"] is not null, revision);
     }
 
     /// <summary>Waits without a time limit, because the node first imports the tables without a leader.</summary>

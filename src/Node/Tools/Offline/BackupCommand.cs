@@ -276,9 +276,9 @@ internal static partial class BackupCommand
         else
         {
             report.PrintText(output);
+            restored!.Access?.Print(output);
         }
 
-        restored!.Access?.Print(asJson ? error : output);
         return ExitCode.Ok;
     }
 

@@ -197,24 +197,24 @@ internal sealed class BackupLocation : IDisposable
     }
 
     /// <summary>
-    /// The backups of a restored history that end at a revision or later: those of the archive, or else the named files
+    /// The backups that may follow a restore's target, of any incarnation: those of the archive, or else the named files
     /// and those beside them.
     /// </summary>
-    public async Task<List<LaterFile>> FilesFromAsync(long revision, BackupHeader restored)
+    public async Task<List<LaterFile>> LaterFilesAsync(long revision, DateTimeOffset time, BackupHeader restored)
     {
         if (_store is null)
         {
-            return LaterFile.Beside(_arguments.Positional, revision, restored, _identities, Warn);
+            return LaterFile.Beside(_arguments.Positional, revision, time, restored, _identities, Warn);
         }
 
+        var own = BackupOwner.Of(restored).History;
         var files = _singleFileUrl is null
             ? _listed
-            : (await ListAsync(_singleFileUrl.Split('/')[^2], start: null)).SelectMany(history => history.Files);
+            : (await ListAsync(own, start: null)).SelectMany(history => history.Files);
         return
         [
-            .. from file in files
-            where file.Revision >= revision
-            select new LaterFile(InputOf(file), file.Since, file.Revision, file.CreatedAt),
+            .. from file in files.Concat(await OtherHistoriesAsync(own))
+            select new LaterFile(InputOf(file), file.History, file.Since, file.Revision, file.CreatedAt),
         ];
     }
 
@@ -230,6 +230,32 @@ internal sealed class BackupLocation : IDisposable
     private static bool IsUrl(string word) => word.Contains("://", StringComparison.Ordinal);
 
     private static BackupException UsageError(string message) => new(message, ExitCode.Usage);
+
+    private async Task<List<ArchivedFile>> OtherHistoriesAsync(string own)
+    {
+        // The user may have named the subdirectory of one history.
+        using var parent =
+            _store is FolderStore && Path.GetFileName(Path.TrimEndingDirectorySeparator(_store.Location)) == own
+                ? new FolderStore(Path.GetFullPath(Path.Combine(_store.Location, "..")), _identities)
+                : null;
+        if ((_history ?? _singleFileUrl) is null && parent is null)
+        {
+            // Nothing has chosen a history, so the archive has only one.
+            return [];
+        }
+
+        try
+        {
+            var all = (parent ?? _store!).ListAsync(history: null, start: null, default);
+            return await all.Where(file => file.History != own && ArchivedFile.IsHistoryName(file.History))
+                .ToListAsync();
+        }
+        catch (Exception failed) when (failed is BackupException or S3RejectedException or UnauthorizedAccessException)
+        {
+            Warn($"REVOKED TOKENS MAY WORK AGAIN: the cluster's other incarnations can't be listed: {failed.Message}");
+            return [];
+        }
+    }
 
     private DateTimeOffset EarliestTimeOf(ArchivedFile full)
     {

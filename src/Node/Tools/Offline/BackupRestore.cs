@@ -127,10 +127,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var access = RestoredAccess.Of(rowsFolder);
         if (access is not null)
         {
-            await new LaterBackups(access, Path.Combine(folder.Path, "later"), location.Warn).ReadAsync(
-                chain,
-                location
-            );
+            await LaterBackups.ReadAllAsync(access, chain, location, Cluster, Path.Combine(folder.Path, "later"));
         }
 
         var (start, stateVersion) = access?.Store(rowsFolder, last.StateVersion) ?? (position, last.StateVersion);

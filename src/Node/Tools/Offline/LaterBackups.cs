@@ -1,58 +1,71 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Features.Backups;
-using RaftCluster.Node.Features.Backups.Age;
-using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Features.Backups.S3;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
-/// Reads the backups that follow a restore's target, to show <see cref="RestoredAccess"/> the later tokens, roles and
-/// issuers. It follows the incremental backups and segments, and crosses a gap by the newest full backup.
+/// Reads the backups of one incarnation that follow a restore's target, to show <see cref="RestoredAccess"/> the later
+/// tokens, roles and issuers. It reads the incremental backups and segments, and crosses their gaps by the newest full
+/// backup.
 /// </summary>
 /// <remarks>
 /// A file that is corrupt or withheld must not prevent a restore, so it only limits what is known. An outage of the
 /// bucket or the disk fails the restore, because another attempt can know more.
 /// </remarks>
+/// <param name="incarnation">The name of a later incarnation; null for the one that is restored.</param>
 /// <param name="scratch">Where a full backup is unpacked for a moment.</param>
-internal sealed class LaterBackups(RestoredAccess access, string scratch, Action<string> warn)
+internal sealed class LaterBackups(
+    RestoredAccess access,
+    string? incarnation,
+    List<LaterFile> files,
+    string scratch,
+    Action<string> warn
+)
 {
-    /// <summary>Behind a gap, thousands of segments may be unusable for one reason, such as a missing key.</summary>
-    private const int MaxFailuresBehindGap = 8;
+    /// <summary>Thousands of segments may be unusable for one reason, such as a missing key.</summary>
+    private const int MaxWarnings = 8;
 
-    private List<LaterFile> _files = [];
+    /// <summary>How many files one chain gets. It opens them ahead, but ends at the first that is unusable.</summary>
+    private const int FilesPerChain = 64;
 
-    // No change of access up to this revision was missed.
-    private long _known = access.Position.Revision;
+    private readonly HashSet<LaterFile> _unusable = [];
 
-    public async Task ReadAsync(BackupChain restored, BackupLocation location)
+    // The changes up to this revision are none of the later ones. Another incarnation may have used any revision anew.
+    private readonly long _start = incarnation is null ? access.Position.Revision : 0;
+    private bool _isOfOtherCluster;
+
+    /// <summary>Reads the restored incarnation, and each one of the same cluster that has followed it.</summary>
+    /// <param name="newName">The name that the restore gives the cluster; null if it keeps its name.</param>
+    public static async Task ReadAllAsync(
+        RestoredAccess access,
+        BackupChain restored,
+        BackupLocation location,
+        string? newName,
+        string scratch
+    )
     {
-        _files = [.. (await location.FilesFromAsync(_known, restored.Last)).OrderBy(file => file.Revision)];
-        var newest = _files.LastOrDefault()?.Revision;
-        while (_known < newest)
+        var first = restored.Backups[0].Header;
+        var time = UnixTime.FromMicroseconds(access.Position.Time);
+        var own = BackupOwner.Of(first).History;
+        var all = (await location.LaterFilesAsync(access.Position.Revision, time, restored.Last)).ToLookup(file =>
+            file.History
+        );
+        List<LaterFile> ownFiles = [.. all[own].Where(file => file.Revision >= access.Position.Revision)];
+        new LaterBackups(access, incarnation: null, ownFiles, scratch, location.Warn).Read();
+        foreach (var other in all.Where(other => other.Key != own && HasFollowed(other)))
         {
-            if (Continuation() is [_, ..] increments)
-            {
-                var read = ReadIncrements(increments);
-                _known = read > 0 ? increments[read - 1].Revision : _known;
-            }
-            else if (_files.FindLast(file => file.Since is null && file.Revision > _known) is { } full)
-            {
-                _known = TryReadFull(full) ? full.Revision : _known;
-            }
-            else
-            {
-                ReadBehindGap();
-                warn($"REVOKED TOKENS MAY WORK AGAIN: some of the revisions {_known + 1} to {newest} can't be read");
-                break;
-            }
+            new LaterBackups(access, other.Key, [.. other], scratch, location.Warn).Read();
         }
 
-        // An idle cluster makes files that add no revision, and they show that nothing was revoked until then.
-        var time = _files.Where(file => file.Revision == _known).Max(file => (DateTimeOffset?)file.CreatedAt);
-        access.KnownUpTo = (_known, time ?? UnixTime.FromMicroseconds(access.Position.Time));
+        // Two restores of one backup have the same epoch, so the later one shows only in its times.
+        bool HasFollowed(IEnumerable<LaterFile> other) =>
+            other.First() is { Epoch: > 1 } one
+            && (one.Cluster == first.Cluster || one.Cluster == newName)
+            && other.Any(file => file.CreatedAt > time)
+            && (one.Epoch > first.Epoch || other.All(file => file.CreatedAt > first.CreatedAt));
     }
 
     private static bool IsFaultOfFile(Exception failure) =>
@@ -63,65 +76,141 @@ internal sealed class LaterBackups(RestoredAccess access, string scratch, Action
                 or UnauthorizedAccessException
                 or StorageException { Fault: StorageFault.Corrupt };
 
-    /// <summary>The incremental backups and segments that continue without a gap.</summary>
-    private List<LaterFile> Continuation()
+    private void Read()
     {
-        List<LaterFile> files = [];
-        foreach (var file in _files)
+        // Only its rows show whether another incarnation descends from this cluster, or merely has its name.
+        var full = incarnation is null ? null : ReadNewestFull(after: -1);
+        if (_isOfOtherCluster)
         {
-            var reached = files.LastOrDefault()?.Revision ?? _known;
-            if (file.Since <= reached && file.Revision > reached)
-            {
-                files.Add(file);
-            }
+            return;
         }
 
-        return files;
+        var newest = files.Select(file => file.Revision).Append(_start).Max();
+        var gaps = ReadIncrements(newest);
+        full ??= gaps is [var first, ..] ? ReadNewestFull(first.After) : null;
+        gaps = [.. gaps.Where(gap => !(gap.To <= full)).Select(gap => (Math.Max(gap.After, full ?? 0), gap.To))];
+        var known = gaps is [var open, ..] ? open.After : newest;
+        if (gaps is [.., var last])
+        {
+            warn(
+                $"REVOKED TOKENS MAY WORK AGAIN: some of the revisions {known + 1} to {last.To}"
+                    + $"{(incarnation is null ? "" : $" of {incarnation}")} can't be read"
+            );
+        }
+
+        // An idle cluster makes files that add no revision, and they show that nothing was revoked until then.
+        var time = files.Where(file => file.Revision == known).Max(file => (DateTimeOffset?)file.CreatedAt);
+        access.KnowUpTo(incarnation, known, time ?? UnixTime.FromMicroseconds(access.Position.Time));
     }
 
-    private void ReadBehindGap()
+    /// <summary>Reads each incremental backup and segment that adds a revision.</summary>
+    /// <returns>The revisions up to the newest that none of them has given, in order.</returns>
+    private List<(long After, long To)> ReadIncrements(long newest)
     {
-        var reached = _known;
-        for (var failures = 0; failures < MaxFailuresBehindGap; failures++)
+        List<(long After, long To)> gaps = [];
+        List<LaterFile> sorted =
+        [
+            .. files
+                .Where(file => file.Since is not null)
+                .OrderBy(file => file.Since)
+                .ThenByDescending(file => file.Revision),
+        ];
+        var reached = _start;
+        for (var next = 0; next < sorted.Count; )
         {
-            var rest = _files.FindAll(file => file.Since is not null && file.Revision > reached);
-            var read = ReadIncrements(rest);
-            if (read == rest.Count)
+            List<int> planned = [];
+            for (; next < sorted.Count && planned.Count < FilesPerChain; next++)
             {
-                return;
+                var end = planned is [.., var last] ? sorted[last].Revision : reached;
+                if (sorted[next].Revision > end && !_unusable.Contains(sorted[next]))
+                {
+                    planned.Add(next);
+                }
             }
 
-            reached = read > 0 ? rest[read - 1].Revision : reached;
+            var read = ReadUntilUnusable(planned.ConvertAll(at => sorted[at]));
+            foreach (var at in planned[..read])
+            {
+                AddGapUpTo(sorted[at].Since!.Value);
+                reached = sorted[at].Revision;
+            }
+
+            // The files that were passed over may stand in for the unusable one.
+            next = read < planned.Count ? planned[read] : next;
+        }
+
+        AddGapUpTo(newest);
+        return gaps;
+
+        void AddGapUpTo(long revision)
+        {
+            if (revision > reached)
+            {
+                gaps.Add((reached, revision));
+            }
         }
     }
 
-    /// <summary>Reads up to the first unusable file, which it drops. Returns how many it has read.</summary>
-    private int ReadIncrements(List<LaterFile> files)
+    /// <summary>Returns how many files it has read to their end.</summary>
+    private int ReadUntilUnusable(List<LaterFile> some)
     {
-        var chain = new BackupChain(files.ConvertAll(file => file.Input), target: default);
+        // The chain opens some files ahead of the one that it reads.
+        LaterFile? opening = null;
+        var chain = new BackupChain(
+            some.ConvertAll(file => file.Input with { OpenStream = () => Open(file) }),
+            default
+        );
         try
         {
-            chain.CheckBytes(access.Observe);
+            chain.CheckBytes(change =>
+            {
+                if (change.Revision > _start)
+                {
+                    access.Observe(change);
+                }
+            });
         }
         catch (Exception failed) when (IsFaultOfFile(failed))
         {
-            // The chain opens some files ahead of the one that it reads.
-            var named = files.Find(file => failed.Message.Contains(file.Input.Name, StringComparison.Ordinal));
-            Drop(named ?? files[chain.Progress.Files], failed);
+            Drop(opening ?? some[chain.Progress.Files], failed);
         }
 
         return chain.Progress.Files;
+
+        Stream Open(LaterFile file)
+        {
+            opening = file;
+            var stream = file.Input.OpenStream();
+            opening = null;
+            return stream;
+        }
     }
+
+    /// <summary>Returns the revision of the full backup that it has read; null if none after a revision is usable.</summary>
+    private long? ReadNewestFull(long after) =>
+        files
+            .Where(file => file.Since is null && file.Revision > after && !_unusable.Contains(file))
+            .OrderByDescending(file => file.Revision)
+            .FirstOrDefault(TryReadFull)
+            ?.Revision;
 
     private bool TryReadFull(LaterFile file)
     {
         warn($"unpacking {file.Input.Name} for a moment, to find later revocations");
         try
         {
-            new BackupChain([file.Input], target: default) { SkipsLeaderlessRows = true }.Assemble(scratch);
+            var chain = new BackupChain([file.Input], target: default) { SkipsLeaderlessRows = true };
+            chain.Assemble(scratch);
             using var store = RowStore.Open(scratch);
             using var rows = store.Read();
-            access.Observe(rows);
+            _isOfOtherCluster = incarnation is not null && !access.MayShareOriginWith(rows, chain.Last.StateVersion);
+            if (!_isOfOtherCluster)
+            {
+                // Another incarnation began at or before its oldest file. It never had what was created after that.
+                var shared = incarnation is null ? _start : files.Min(one => one.Revision);
+                access.Observe(rows, Math.Min(shared, access.Position.Revision));
+            }
+
             return true;
         }
         catch (Exception failed) when (IsFaultOfFile(failed))
@@ -137,75 +226,10 @@ internal sealed class LaterBackups(RestoredAccess access, string scratch, Action
 
     private void Drop(LaterFile file, Exception failure)
     {
-        _files.Remove(file);
-        warn($"a later backup can't be searched for revocations: {failure.Message}");
-    }
-}
-
-/// <summary>A backup that ends at a restore's target, or after it.</summary>
-/// <param name="Since">The revision that it builds on; null for a full backup.</param>
-internal sealed record LaterFile(BackupInput Input, long? Since, long Revision, DateTimeOffset CreatedAt)
-{
-    /// <summary>Finds them among files that were named one by one, and in the directories of those.</summary>
-    public static List<LaterFile> Beside(
-        List<string> named,
-        long revision,
-        BackupHeader restored,
-        AgeIdentities identities,
-        Action<string> warn
-    )
-    {
-        List<LaterFile> found = [];
-        List<string> errors = [];
-        var paths = named.ConvertAll(Path.GetFullPath);
-        foreach (var folder in paths.Select(Path.GetDirectoryName).Distinct().ToList())
+        _unusable.Add(file);
+        if (_unusable.Count <= MaxWarnings)
         {
-            Try(() => paths.AddRange(Directory.GetFiles(folder!).Where(MayBeLater)));
-        }
-
-        foreach (var input in paths.Distinct().Select(path => BackupInput.Of(path, identities)))
-        {
-            Try(() =>
-            {
-                var header = input.ReadHeader();
-                if (header.Revision >= revision && IsSameHistory(header, restored))
-                {
-                    found.Add(new LaterFile(input, header.Since, header.Revision, header.CreatedAt));
-                }
-            });
-        }
-
-        if (errors is [var first, ..])
-        {
-            warn($"{errors.Count} files beside the backup can't be searched for later revocations, such as: {first}");
-        }
-
-        return found;
-
-        bool MayBeLater(string path) =>
-            ArchivedFile.Parse(path, history: "", bytes: 0) is { } scheduled
-                ? scheduled.Revision >= revision
-                : Path.GetExtension(path)
-                    is BackupFormat.Suffix
-                        or BackupFormat.SegmentSuffix
-                        or BackupFormat.EncryptedSuffix;
-
-        void Try(Action read)
-        {
-            try
-            {
-                read();
-            }
-            catch (Exception failed) when (failed is BackupException or IOException or UnauthorizedAccessException)
-            {
-                errors.Add(failed.Message);
-            }
+            warn($"a later backup can't be searched for revocations: {failure.Message}");
         }
     }
-
-    // A cluster that has started again on empty disks has the same id. An early header may lack the other two marks.
-    private static bool IsSameHistory(BackupHeader one, BackupHeader other) =>
-        (one.ClusterId, one.Epoch) == (other.ClusterId, other.Epoch)
-        && (one.HistoryId ?? other.HistoryId) == (other.HistoryId ?? one.HistoryId)
-        && (one.FirstWriteTime == other.FirstWriteTime || one.FirstWriteTime == 0 || other.FirstWriteTime == 0);
 }

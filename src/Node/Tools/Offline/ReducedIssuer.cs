@@ -65,6 +65,11 @@ internal static class ReducedIssuer
             }
         }
 
+        if (ReducedLimits.Apply(json, own, later))
+        {
+            reasons.Add("it has lower limits");
+        }
+
         // Together, the two versions may exceed a limit, such as that of denied subjects.
         return IssuerDefinition.Parse(JsonElement.Parse(json.ToJsonString()), out var left) is { } error
             ? Reduction.Removal($"it can't be combined with its later version: {error.Path} {error.Detail}")
@@ -97,7 +102,7 @@ internal static class ReducedIssuer
 
     private static JsonArray ListOf(IEnumerable<string> texts) => new(texts.Select(text => (JsonNode?)text).ToArray());
 
-    private static List<(IssuerRule Rule, JsonElement Json)> RulesOf(IssuerDefinition issuer) =>
+    public static List<(IssuerRule Rule, JsonElement Json)> RulesOf(IssuerDefinition issuer) =>
         issuer.Rules.IsEmpty ? [] : [.. issuer.Rules.Zip(issuer.Json.GetProperty("rules").EnumerateArray())];
 
     private static IEnumerable<JsonNode> WhatIsLeftOf(
@@ -170,7 +175,7 @@ internal static class ReducedIssuer
             StringComparison.Ordinal
         );
 
-    private static bool HasConditionsOf(JsonElement rule, JsonElement other) =>
+    public static bool HasConditionsOf(JsonElement rule, JsonElement other) =>
         other.Member("when") is not { ValueKind: JsonValueKind.Object } conditions
         || conditions
             .EnumerateObject()

@@ -52,7 +52,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         var (position, identity, raisedTo) = restored;
         var leaderless = restored.Leaderless.ToDictionary(
             table => table.Name,
-            table => new LeaderlessOutput(table.Rows, table.File)
+            table => new LeaderlessOutput(table.Rows, table.File, table.MayLackRows, table.IsMissing)
         );
         var report = new RestoreOutput(
             Path.GetFullPath(restore.Data),
@@ -67,7 +67,8 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             VerifiedBackup.TimeOf(position),
             leaderless.Count > 0 ? leaderless : null,
             raisedTo,
-            restored.Site
+            restored.Site,
+            restored.Access?.Describe()
         );
         output.WriteLine(OfflineJson.Format(report, OfflineJson.Default.RestoreOutput));
     }
@@ -143,11 +144,14 @@ internal sealed record RestoreOutput(
     string? Time,
     Dictionary<string, LeaderlessOutput>? Leaderless,
     long? RaisedTo,
-    RestoredSite? Site
+    RestoredSite? Site,
+    AccessOutput? Access
 );
 
 /// <summary>A table without a leader, and the backup that it comes from; null if none has its rows.</summary>
 internal sealed record LeaderlessOutput(
     long Rows,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? File
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? File,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool MayLackRows,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool Missing
 );

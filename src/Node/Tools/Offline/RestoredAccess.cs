@@ -1,8 +1,10 @@
 using System.Text;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
@@ -20,22 +22,22 @@ internal sealed class RestoredAccess
 
     // The later rows of $revoked. Without them, 'site check' would copy a revoked token back from another site.
     private readonly Dictionary<string, byte[]> _revokedAtSite = [];
+    private readonly List<KnownAccess> _known = [];
+    private readonly HashSet<ulong> _timelines;
     private bool _hasAddedRevision;
 
-    private RestoredAccess(AppliedPosition position) => Position = position;
+    private RestoredAccess(IRowReader rows) =>
+        (Position, _timelines) = (rows.Position, [.. rows.Timelines.Listed.Select(timeline => timeline.Id)]);
 
     /// <summary>The position to which the rows were restored.</summary>
     public AppliedPosition Position { get; }
-
-    /// <summary>The last revision and time up to which no change of access was missed.</summary>
-    public (long Revision, DateTimeOffset Time) KnownUpTo { get; set; }
 
     /// <summary>Reads restored rows. Returns null if they give nobody access.</summary>
     public static RestoredAccess? Of(string folder)
     {
         using var store = RowStore.Open(folder);
         using var rows = store.Read();
-        var access = new RestoredAccess(rows.Position);
+        var access = new RestoredAccess(rows);
         foreach (var table in _tables)
         {
             foreach (var row in rows.Range(table, KeyRange.All, rows.Position.Revision))
@@ -51,11 +53,6 @@ internal sealed class RestoredAccess
     /// <summary>Takes away what a later change has taken away.</summary>
     public void Observe(SystemChange later)
     {
-        if (later.Revision <= Position.Revision)
-        {
-            return;
-        }
-
         var name = Encoding.UTF8.GetString(later.Key);
         if (later.Table == SystemTables.Revoked)
         {
@@ -79,25 +76,58 @@ internal sealed class RestoredAccess
         }
     }
 
-    /// <summary>Takes away what later rows of the same history lack.</summary>
-    public void Observe(IRowReader later)
+    /// <summary>Takes away what later rows lack.</summary>
+    /// <param name="shared">The last revision that their history can have in common with the restored one.</param>
+    public void Observe(IRowReader later, long shared)
     {
         var revision = later.Position.Revision;
-        foreach (var (table, name) in _credentials.Keys)
+        foreach (var ((table, name), own) in _credentials)
         {
             var key = Encoding.UTF8.GetBytes(name);
             var row = later.Get(table, key, revision);
-            Observe(new SystemChange(revision, table, key, row?.Created ?? 0, row?.Value.ToArray()));
+            if (row is not null || own.Created <= shared)
+            {
+                Observe(new SystemChange(revision, table, key, row?.Created ?? 0, row?.Value.ToArray()));
+            }
         }
 
         foreach (var row in later.Range(SystemTables.Revoked, KeyRange.All, revision))
         {
-            if (row.Revision > Position.Revision)
+            if (row.Revision > shared)
             {
                 _revokedAtSite[Encoding.UTF8.GetString(row.Key.Span)] = row.Value.ToArray();
             }
         }
     }
+
+    /// <summary>
+    /// Whether other rows may descend from the same cluster. They don't if they have none of its timelines, and have
+    /// never had one of its secrets. Both are random.
+    /// </summary>
+    public bool MayShareOriginWith(IRowReader other, int stateVersion)
+    {
+        var secrets = _credentials
+            .Where(one => one.Key.Table == SystemTables.Tokens)
+            .Select(one => (one.Key.Name, Row: TokenRow.Read(one.Value.Restored)))
+            .Where(token => token.Row.Password is null)
+            .ToList();
+        var recordsRevocations = stateVersion >= EntryFormats.OfHandovers;
+        return secrets is []
+            || !recordsRevocations
+            || other.Timelines.Listed.Any(timeline => _timelines.Contains(timeline.Id))
+            || secrets.Exists(token =>
+                Revocations.HasToken(other, token.Name, token.Row.Hash.AsSpan())
+                || (
+                    other.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(token.Name), other.Position.Revision)
+                        is { } row
+                    && TokenRow.Read(row.Value.ToArray()).Hash.SequenceEqual(token.Row.Hash)
+                )
+            );
+    }
+
+    /// <summary>Records the last revision and time of an incarnation up to which no change was missed.</summary>
+    public void KnowUpTo(string? incarnation, long revision, DateTimeOffset time) =>
+        _known.Add(new KnownAccess(incarnation, revision, RestorableRange.Format(time)));
 
     /// <summary>Applies the reductions to the restored rows, as one more entry.</summary>
     /// <returns>The position of the rows, and the state version that they need now.</returns>
@@ -136,23 +166,24 @@ internal sealed class RestoredAccess
     {
         if (_hasAddedRevision)
         {
-            // 'raftctl undo' reads the first and the last word of this line.
             output.WriteLine($"repeated   the revocations and reductions of rights after revision {Position.Revision}");
         }
 
-        foreach (var ((table, name), credential) in Reduced)
+        foreach (var (kind, name, revoked, reasons) in Describe().Changes)
         {
-            // The table $tokens has tokens.
             output.WriteLine(
-                $"{(credential.Value is null ? "revoked" : "reduced")}    {table[1..^1]} {OneLine.Of(name)}: "
-                    + string.Join("; ", credential.Reasons)
+                $"{(revoked ? "revoked" : "reduced")}    {kind} {OneLine.Of(name)}: {string.Join("; ", reasons)}"
             );
         }
 
-        output.WriteLine(
-            $"access     revocations are known up to revision {KnownUpTo.Revision}, "
-                + $"{RestorableRange.Format(KnownUpTo.Time)}: repeat any later one before clients connect"
-        );
+        foreach (var (incarnation, revision, time) in _known)
+        {
+            output.WriteLine(
+                $"access     revocations{(incarnation is null ? "" : $" in {incarnation}")} are known up to revision "
+                    + $"{revision}, {time}: repeat any later one before clients connect"
+            );
+        }
+
         if (Reduced.Any())
         {
             output.WriteLine(
@@ -161,6 +192,21 @@ internal sealed class RestoredAccess
             );
         }
     }
+
+    // The table $tokens has tokens.
+    public AccessOutput Describe() =>
+        new(
+            _hasAddedRevision,
+            [
+                .. Reduced.Select(one => new LostAccess(
+                    one.Key.Table[1..^1],
+                    one.Key.Name,
+                    one.Value.Value is null,
+                    one.Value.Reasons
+                )),
+            ],
+            _known
+        );
 
     private IEnumerable<KeyValuePair<(string Table, string Name), Credential>> Reduced =>
         _credentials.Where(one => one.Value.Reasons.Length > 0);
@@ -175,6 +221,8 @@ internal sealed class RestoredAccess
     {
         /// <summary>The revision that created its row. A row with another one has only the same name.</summary>
         public long Created => created;
+
+        public byte[] Restored { get; } = restored;
 
         /// <summary>What is left of its row; null if it is revoked.</summary>
         public byte[]? Value { get; private set; } = restored;
@@ -193,6 +241,15 @@ internal sealed class RestoredAccess
         }
     }
 }
+
+/// <summary>The field <c>access</c> of <c>backup restore --json</c>.</summary>
+/// <param name="Repeated">Whether the restore has added revisions after its target.</param>
+internal sealed record AccessOutput(bool Repeated, List<LostAccess> Changes, List<KnownAccess> KnownUpTo);
+
+internal sealed record LostAccess(string Kind, string Name, bool Revoked, string[] Reasons);
+
+/// <param name="History">A later incarnation; null for the one that was restored.</param>
+internal sealed record KnownAccess(string? History, long Revision, string Time);
 
 /// <summary>What is left of a token, a role or an issuer after a later version of it.</summary>
 /// <param name="Value">Its row; null if nothing is left.</param>

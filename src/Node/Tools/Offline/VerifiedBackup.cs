@@ -130,7 +130,7 @@ internal static class VerifiedBackup
             );
         }
 
-        // 'raftctl undo' reads these lines.
+        // 'raftctl undo' of releases before 0.8.0 reads these lines.
         foreach (var table in leaderless.Where(table => table.IsMissing))
         {
             output.WriteLine($"missing    {table.Name}");

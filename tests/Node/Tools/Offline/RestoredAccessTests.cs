@@ -104,7 +104,81 @@ public sealed class RestoredAccessTests : IDisposable
 
         Assert.Equal(["second"], Restored(Tokens).Keys);
         Assert.Contains("known up to revision 2, ", run.Output, StringComparison.Ordinal);
-        Assert.Contains("MAY WORK AGAIN: some of the revisions 3 to 4", run.Error, StringComparison.Ordinal);
+        Assert.Contains("MAY WORK AGAIN: some of the revisions 3 to 3", run.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Files_behind_many_corrupt_ones_are_read_and_a_later_grant_is_not()
+    {
+        _live.Do(Put(Tokens, "lowered", _writer.ToJson()));
+        await FullAsync("full");
+        for (var at = 0; at < 10; at++)
+        {
+            await ChangeAsync(Put(Tokens, $"other{at}", _writer.ToJson()), file: $"{at}");
+            var corrupt = _folder.Sub($"{at}.raftbackup");
+            BitRot.Flip(corrupt, new FileInfo(corrupt).Length - 70);
+        }
+
+        await ChangeAsync(Put(Tokens, "lowered", (_writer with { Right = Right.Read }).ToJson()), file: "lowered");
+        _live.Do(Put(Tokens, "lowered", _writer.ToJson()));
+        await FullAsync("newest");
+
+        var run = await RestoreAsync("full.raftbackup", "--json");
+
+        Assert.Equal(Right.Read, TokenRow.Read(Restored(Tokens)["lowered"]).Right);
+        var access = JsonNode.Parse(run.Output)!["access"]!;
+        Assert.Equal(
+            (true, "lowered", _live.Applied.Revision),
+            (
+                (bool)access["repeated"]!,
+                (string)access["changes"]![0]!["name"]!,
+                (long)access["knownUpTo"]![0]!["revision"]!
+            )
+        );
+        Assert.DoesNotContain("MAY WORK AGAIN", run.Error, StringComparison.Ordinal);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Revocations_of_a_later_incarnation_are_repeated(bool namesArchive)
+    {
+        string[] names = ["at-once", "later", "kept"];
+        _live.Do([.. names.Select(name => Put(Tokens, name, _writer.ToJson()))]);
+        _live.Checkpoint(_folder.Sub("second"));
+        _live.Do(Entries.Put("a", "1"));
+        _live.Do(Put(Tokens, "never-there", _writer.ToJson()));
+        var (first, file) = await ArchiveAsync(_live, BackupFiles.Header);
+
+        // It uses the revisions 2 and 3 anew.
+        using var second = RowStore.Open(_folder.Sub("second"));
+        var ofSecond = first with
+        {
+            ClusterId = "2222222222222222",
+            Epoch = 2,
+            CreatedAt = first.CreatedAt.AddHours(1),
+        };
+        second.Do(new Operation.Delete(Tokens, Bytes("at-once")));
+        await ArchiveAsync(second, ofSecond);
+        second.Do(new Operation.Delete(Tokens, Bytes("later")));
+        await ArchiveAsync(second, ofSecond, since: 2);
+
+        // Neither a cluster of another name counts, nor one that only has the same name.
+        second.Do(new Operation.Delete(Tokens, Bytes("kept")));
+        await ArchiveAsync(second, ofSecond with { Cluster = "staging", ClusterId = "3333333333333333" });
+        using var stranger = RowStore.Open(_folder.Sub("stranger"));
+        stranger.Do(Put(Tokens, "kept", (_writer with { Hash = [.. TokenRow.HashOf("other")] }).ToJson()));
+        await ArchiveAsync(stranger, ofSecond with { ClusterId = "4444444444444444", Node = "n4" });
+
+        var run = namesArchive
+            ? await RestoreAsync("archive", "--history", BackupOwner.Of(first).History)
+            : await RestoreAsync(file);
+
+        Assert.Equal(["kept", "never-there"], Restored(Tokens).Keys);
+        Assert.Contains(
+            "in raft-2222222222222222-e2 are known up to revision 3, ",
+            run.Output,
+            StringComparison.Ordinal
+        );
+        Assert.DoesNotContain("MAY WORK AGAIN", run.Error, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -240,6 +314,23 @@ public sealed class RestoredAccessTests : IDisposable
             ($"'rules':[{Own}]", "'rules':[{'role':'admin'}],'otherAudiences':['x']", $"'rules':[{Own}]"),
             ("'otherAudiences':['x']", "'audience':'x'", "'audience':'x','otherAudiences':[]"),
             ("'deny':[]", "'tokenType':'at+jwt'", "'deny':[],'tokenType':'at+jwt'"),
+            (
+                "'limits':{'open':9,'requests':5}",
+                "'limits':{'open':3,'requests':7}",
+                "'limits':{'open':3,'requests':5}"
+            ),
+            ($"'rules':[{Own}]", $"'rules':[{Own}],'limits':{{'open':999}}", $"'rules':[{Own}]"),
+            ($"'rules':[{Own}],'limits':{{'open':999}}", $"'rules':[{Own}]", $"'rules':[{Own}],'limits':{{'open':64}}"),
+            (
+                "'rules':[{'role':'read'}]",
+                "'rules':[{'role':'read','limits':{'open':2}}]",
+                "'rules':[{'role':'read','limits':{'open':2}}]"
+            ),
+            (
+                $"'rules':[{Own}]",
+                $"'rules':[{Own}],'subjectLimits':{{'a':{{'open':1}},'b':{{'open':999}}}}",
+                $"'rules':[{Own}],'subjectLimits':{{'a':{{'open':1}}}}"
+            ),
             (Keys(0, 1), Keys(1), Keys(1)),
             (Keys(0), Keys(1), null),
             ("'deny':[]", "'keysUrl':'https://other.example/keys'", null),
@@ -348,9 +439,33 @@ public sealed class RestoredAccessTests : IDisposable
     private Task<BackupHeader> FullAsync(string name, int stateVersion = 0) =>
         BackupFiles.FullAsync(_live, _folder.Sub($"{name}.copy"), _folder.Sub($"{name}.raftbackup"), stateVersion);
 
-    private Task<BackupHeader> RevokeAsync(string token, string file)
+    /// <summary>Saves a backup under the name that a node would give it.</summary>
+    private async Task<(BackupHeader Header, string File)> ArchiveAsync(
+        RowStore store,
+        BackupHeader of,
+        long? since = null
+    )
     {
-        _live.Do(new Operation.Delete(Tokens, Bytes(token)));
+        var file = _folder.Sub($"{Guid.NewGuid():n}");
+        of = of with
+        {
+            CreatedAt = of == BackupFiles.Header ? UnixTime.FromMicroseconds(store.Applied.Time) : of.CreatedAt,
+        };
+        var header = since is null
+            ? await BackupFiles.FullAsync(store, $"{file}.copy", file, EntryFormats.OfHandovers, of)
+            : await BackupFiles.IncrementAsync(store, since.Value, file, EntryFormats.OfHandovers, of);
+        var name = Path.Combine("archive", PreparedBackup.NameOf(header));
+        Directory.CreateDirectory(_folder.Sub("archive"));
+        File.Move(file, _folder.Sub(name));
+        return (header, name);
+    }
+
+    private Task<BackupHeader> RevokeAsync(string token, string file) =>
+        ChangeAsync(new Operation.Delete(Tokens, Bytes(token)), file);
+
+    private Task<BackupHeader> ChangeAsync(Operation change, string file)
+    {
+        _live.Do(change);
         return BackupFiles.IncrementAsync(_live, _live.Applied.Revision - 1, _folder.Sub($"{file}.raftbackup"));
     }
 

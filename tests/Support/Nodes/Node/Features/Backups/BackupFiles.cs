@@ -31,7 +31,13 @@ internal static class BackupFiles
         };
 
     /// <summary>Makes a full backup of a store.</summary>
-    public static async Task<BackupHeader> FullAsync(RowStore store, string copy, string file, int stateVersion = 0)
+    public static async Task<BackupHeader> FullAsync(
+        RowStore store,
+        string copy,
+        string file,
+        int stateVersion = 0,
+        BackupHeader? of = null
+    )
     {
         var position = store.Checkpoint(copy);
         ImmutableArray<BackupFile> files =
@@ -42,7 +48,11 @@ internal static class BackupFiles
                 .Select(each => new BackupFile(each.Name, each.Length)),
         ];
         using var view = store.Read();
-        var header = Header.At(position, view.OldestRevision) with { Files = files, StateVersion = stateVersion };
+        var header = (of ?? Header).At(position, view.OldestRevision) with
+        {
+            Files = files,
+            StateVersion = stateVersion,
+        };
         await using var target = File.Create(file);
         using var writer = new BackupWriter(target);
         await BackupContent.WriteFullAsync(writer, header, copy, TestContext.Current.CancellationToken);
@@ -50,10 +60,16 @@ internal static class BackupFiles
     }
 
     /// <summary>Makes an increment of a store.</summary>
-    public static async Task<BackupHeader> IncrementAsync(IStateMachine store, long since, string file, int version = 0)
+    public static async Task<BackupHeader> IncrementAsync(
+        IStateMachine store,
+        long since,
+        string file,
+        int version = 0,
+        BackupHeader? of = null
+    )
     {
         using var view = store.Read();
-        var header = Header.At(view.Position, view.OldestRevision) with
+        var header = (of ?? Header).At(view.Position, view.OldestRevision) with
         {
             Kind = BackupHeader.Increment,
             Since = since,
