@@ -43,7 +43,7 @@ export interface PatchSteps<T> {
 /** The steps that a function names. Without any, it is the merge patch that changes nothing. */
 export function stepsOf<T>(build: (steps: PatchSteps<T>) => unknown): Schemas['RowStep'][] | Record<string, never> {
   const list: Schemas['RowStep'][] = []
-  const steps = {
+  const steps: object = new Proxy({
     set(path: unknown, value: unknown) {
       list.push({ op: 'set', path: pathFrom(path), value: checkJson(value, 'value') })
       return steps
@@ -52,18 +52,16 @@ export function stepsOf<T>(build: (steps: PatchSteps<T>) => unknown): Schemas['R
       list.push({ op: 'remove', path: pathFrom(path) })
       return steps
     },
-  }
+  }, { set: rejectChange, deleteProperty: rejectChange })
 
   // An async function would name its steps too late, and one that returns a row has mistaken this call for an update.
-  const result = build(steps)
+  const result = build(steps as PatchSteps<T>)
   if (isObject(result) && result !== steps) throw wrongType('The result of patch', 'its argument or nothing', result)
-
-  // So has one that assigns to its argument.
-  const [assigned] = Object.keys(steps).slice(2)
-  if (assigned !== undefined) {
-    throw new TypeError(`patch passes steps and not the row, so assigning ${assigned} changes nothing. Use update.`)
-  }
   return list.length > 0 ? list : {}
+}
+
+function rejectChange(_: object, name: string | symbol): never {
+  throw new TypeError(`patch passes steps and not the row, so it cannot assign or delete ${String(name)}. Use update.`)
 }
 
 function pathFrom(path: unknown): unknown[] {

@@ -6,6 +6,7 @@ import type { LockOptions } from '../locks.js'
 import type { CallOptions, Fence, ReadOptions, WriteOptions } from '../options.js'
 import type { PutOptions, TableOptions, TableRangeOptions } from '../rows.js'
 import { isBuiltIn, isObject, tagOf, textFrom, wrongType } from './values.js'
+import { warnOnce } from './warnings.js'
 
 /** Returns an option's value in the form that the client uses, or throws. It never gets `undefined`. */
 type Check = (value: unknown, argument: string) => unknown
@@ -73,7 +74,8 @@ const lock: Check = (value, argument) => {
 const headers = orNull((value, argument) => {
   if (tagOf(value) !== 'Object') throw wrongType(argument, 'a plain object', value)
   return Object.fromEntries(Object.entries(value as object).map(([name, one]: [string, unknown]) => {
-    const all = [one].flat().map(part => part === undefined ? undefined : textFrom(part, `${argument}.${name}`))
+    const all = [one].flat()
+      .map(part => part === undefined ? undefined : textFrom(part ?? 'null', `${argument}.${name}`))
     return [name, one === undefined ? undefined : all.join()]
   }))
 })
@@ -148,16 +150,6 @@ export function optionsFrom<Options>(given: Options | undefined, checks: Record<
     if (!Object.hasOwn(checks, name)) warnOfUnknown(name, Object.keys(checks), call)
   }
   return options as Options
-}
-
-/** The names may come from a program's input, so their number is limited. */
-const MAXIMUM_WARNINGS = 100
-const warned = new Set<string>()
-
-function warnOnce(warning: string, hint = () => ''): void {
-  if (warned.has(warning) || warned.size >= MAXIMUM_WARNINGS) return
-  warned.add(warning)
-  console.warn(warning + hint())
 }
 
 function warnOfUnknown(name: string, known: string[], call: string): void {

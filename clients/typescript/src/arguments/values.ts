@@ -1,5 +1,6 @@
 // Decides which keys, names and values the client can send unchanged. JavaScript callers have no compiler, and
 // `JSON.stringify`, `String` and `Uint8Array` silently turn whatever they get into something else.
+import { warnOnce } from './warnings.js'
 
 /** The kind of an object, such as `Map`. Unlike `instanceof`, it also works for values of another realm. */
 export const tagOf = (value: unknown) => Object.prototype.toString.call(value).slice('[object '.length, -1)
@@ -39,6 +40,7 @@ const AMBIGUOUS = /^(Date|RegExp|Error|Symbol|\w*Array)$/
 export function textFrom(value: unknown, argument: string): string {
   if (typeof value === 'string') return wellFormed(value, argument)
   if (typeof value === 'bigint' || typeof value === 'boolean' || Number.isFinite(value)) return String(value)
+  if (Array.isArray(value) && value.length > 0 && !value.some(Array.isArray)) return joined(value, argument)
   const tag = tagOf(value)
   if (isObject(value) && tag === 'Number') return textFrom(Number(value), argument)
   if (isObject(value) && ('toString' in value || Symbol.toPrimitive in value)) {
@@ -50,6 +52,13 @@ export function textFrom(value: unknown, argument: string): string {
     if (isExact || !(AMBIGUOUS.test(tag) || text.startsWith('[object '))) return wellFormed(text, argument)
   }
   throw wrongType(argument, 'a string', value)
+}
+
+/** Programs use `['user', 7]` as one key. But a caller may also have meant two keys. */
+function joined(parts: unknown[], argument: string): string {
+  const text = Array.from(parts, (part, at) => textFrom(part, `${argument}[${at}]`)).join()
+  if (parts.length > 1) warnOnce(`RaftCluster: ${argument} is an array, and is sent as one string with commas.`)
+  return text
 }
 
 /** A key in the JSON of a transaction, where `toJSON` applies. */
@@ -126,8 +135,7 @@ function findLossInObject(object: object, parents: object[]): Loss | undefined {
   for (const name of names) {
     const value = (object as Record<string, unknown>)[name]
 
-    // A function in a field of a class is a method, and not data.
-    if (typeof value === 'function' && (name === 'toJSON' || !isPlain(object))) continue
+    if (typeof value === 'function' && isMethod(object, name, value)) continue
     const loss = LONE_SURROGATE.test(name)
       ? { path: '', reason: `has a name that ${NOT_UNICODE}` }
       : findLoss(value, name, parents, true)
@@ -135,6 +143,16 @@ function findLossInObject(object: object, parents: object[]): Loss | undefined {
     return { ...loss, path: (/^[a-z_$][\w$]*$/i.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`) + loss.path }
   }
   return undefined
+}
+
+/**
+ * A method is not data, and is omitted. In a plain object, an arrow or a function from elsewhere is more likely a value
+ * whose call was forgotten, as in `{ id: randomUUID }`.
+ */
+function isMethod(owner: object, name: string, value: { name: string, toString(): string }): boolean {
+  if (name === 'toJSON' || !isPlain(owner)) return true
+  const [, firstWord] = /^(?:async\s+)?\*?([\w$]+)\s*\(/.exec(value.toString()) ?? []
+  return value.name === name && (firstWord === name || firstWord === 'function')
 }
 
 /** Whether it is a `Map`, `Promise`, `Blob` or the like. An application's class may have a tag too, but has fields. */

@@ -239,8 +239,10 @@ for (const [message, call] of [
     ({ client }) => client.request('DELETE', '/v1/kv/k', { headers: new Headers({ 'If-Match': '"1"' }) })],
   ['The result of patch must be its argument or nothing, but is an object of type Promise.',
     ({ table }) => table.patch('k', async () => undefined)],
-  ['patch passes steps and not the row, so assigning count changes nothing. Use update.',
+  ['patch passes steps and not the row, so it cannot assign or delete count. Use update.',
     ({ table }) => table.patch('k', row => { row.count = 5 })],
+  ['patch passes steps and not the row, so it cannot assign or delete note. Use update.',
+    ({ table }) => table.patch('k', row => { delete row.note })],
   ['by must be a number, but is undefined.', ({ row, run }) => run(row.add('c', undefined))],
 ]) {
   test(`an error says: ${message.slice(0, 55)}`, async () => {
@@ -277,6 +279,12 @@ test('options may be inherited, null, or the false of a condition', async () => 
   await table.put('k', {}, false)
   await table.page({ prefix: null, after: null, signal: null })
   assert.deepEqual(sent.map(({ target }) => new URL(target).search), ['?ttl=100ms', '', '?limit=500'])
+})
+
+test('a header that is null is sent, as in earlier releases', async () => {
+  const { client, sent } = open()
+  await client.request('DELETE', '/v1/kv/k', { headers: { 'If-Match': null } })
+  assert.equal(new Map(sent[0].headers).get('if-match'), 'null')
 })
 
 test('a retry sends the bytes that an ArrayBuffer had at the call', async () => {
