@@ -17,37 +17,58 @@ internal static class ReadOnlyMembers
     private const BindingFlags Declared =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
-    /// <summary>Null for a member that needs none, such as a computed property.</summary>
+    /// <summary>Whether the serializer writes the member, and skips it when it reads, unasked.</summary>
+    internal static bool IsSkipped(JsonPropertyInfo property) =>
+        property is { Get: not null, Set: null, AssociatedParameter: null }
+        && (property.AttributeProvider as System.Reflection.MemberInfo)
+            ?.GetCustomAttribute<JsonIgnoreAttribute>()
+            ?.Condition
+            is not JsonIgnoreCondition.WhenReading;
+
+    /// <summary>Null for a computed property.</summary>
     /// <exception cref="NotSupportedException">The member has data that can't be read back.</exception>
-    internal static Action<object, object?>? SetterOf(JsonPropertyInfo property)
-    {
-        var member = property.AttributeProvider as System.Reflection.MemberInfo;
-        var isIgnored = member?.GetCustomAttribute<JsonIgnoreAttribute>()?.Condition is JsonIgnoreCondition.WhenReading;
-        return member switch
+    internal static Action<object, object?>? SetterOf(JsonPropertyInfo property) =>
+        property.AttributeProvider switch
         {
-            _ when isIgnored || property.AssociatedParameter is not null => null,
             PropertyInfo { SetMethod: not null } settable => settable.SetValue,
             PropertyInfo getOnly when FieldBehind(getOnly) is { } field => SetterOf(property, field),
-            PropertyInfo computed when UsesUnstoredField(computed) => throw Unreadable(property),
             FieldInfo field => SetterOf(property, field),
             _ => null,
         };
-    }
+
+    /// <summary>Whether the type has a field that is neither public nor that of a public automatic property.</summary>
+    internal static bool HasPrivateData(Type? type) =>
+        type is not null
+        && (
+            type.GetFields(Declared)
+                .Where(static field => !field.IsPublic)
+                .ExceptBy(type.GetProperties().Select(BackingFieldOf), static field => field.Name)
+                .Any() || HasPrivateData(type.BaseType)
+        );
 
     /// <summary>Rejects a member that the serializer would write, but could never read.</summary>
     internal static void RejectWrapper(JsonPropertyInfo property)
     {
         if (IsWrapper(property.PropertyType) && (property.Set is not null || property.AssociatedParameter is not null))
         {
-            throw Unreadable(property);
+            throw Unreadable(property.DeclaringType, property.Name);
         }
     }
+
+    internal static NotSupportedException Unreadable(Type type, string property) =>
+        new(
+            $"{type.Name}'s property '{property}' can't be read back from a row. Let it return a private field "
+                + "unchanged, as in 'IReadOnlyList<T> Tags => _tags'. Or mark it [JsonIgnore], and any field that has "
+                + "its data [JsonInclude]."
+        );
+
+    private static string BackingFieldOf(PropertyInfo property) => $"<{property.Name}>k__BackingField";
 
     /// <summary>Null if the property is computed, or only a second name of another member.</summary>
     private static FieldInfo? FieldBehind(PropertyInfo property)
     {
         var type = property.DeclaringType!;
-        var field = type.GetField($"<{property.Name}>k__BackingField", Declared) ?? FieldReturnedBy(property);
+        var field = type.GetField(BackingFieldOf(property), Declared) ?? FieldReturnedBy(property);
         var isOwn =
             field is { IsPublic: false }
             && !field.IsDefined(typeof(JsonIncludeAttribute))
@@ -91,28 +112,9 @@ internal static class ReadOnlyMembers
             : null;
     }
 
-    /// <summary>Whether a getter uses private data that no member stores, as <c>_tags.ToArray()</c> does.</summary>
-    private static bool UsesUnstoredField(PropertyInfo property)
-    {
-        var type = property.DeclaringType!;
-        var code = property.GetMethod?.GetMethodBody()?.GetILAsByteArray() ?? [];
-        return type.GetFields(Declared)
-            .Where(static field => !field.IsPublic && !field.IsDefined(typeof(JsonIncludeAttribute)))
-            .Where(field => code.AsSpan().IndexOf(BitConverter.GetBytes(field.MetadataToken)) >= 0)
-            .Except(type.GetProperties(Declared).Select(FieldReturnedBy))
-            .Any();
-    }
-
     private static bool HoldsElementsOf(Type field, Type property) =>
         MutableCollectionOf(field) is { } collection
         && property.IsAssignableTo(typeof(IEnumerable<>).MakeGenericType(collection.GenericTypeArguments));
-
-    private static NotSupportedException Unreadable(JsonPropertyInfo property) =>
-        new(
-            $"{property.DeclaringType.Name}'s property '{property.Name}' can't be read back from a row. Let it return a "
-                + "private field unchanged, as in 'IReadOnlyList<T> Tags => _tags'. Or mark it [JsonIgnore], and any "
-                + "field that has its data [JsonInclude]."
-        );
 
     private static Action<object, object?> SetterOf(JsonPropertyInfo property, FieldInfo field)
     {
@@ -122,7 +124,7 @@ internal static class ReadOnlyMembers
         // A read-only view may show another field, which the type's own methods change.
         if (collection is null && type.IsAbstract)
         {
-            throw Unreadable(property);
+            throw Unreadable(property.DeclaringType, property.Name);
         }
 
         // An initializer may name a static collection, which all rows would then share.

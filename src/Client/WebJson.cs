@@ -48,7 +48,7 @@ internal static class WebJson
 
     private static void KeepAllData(JsonTypeInfo type)
     {
-        foreach (var property in type.Properties.Where(static one => one is { Get: not null, Set: null }))
+        foreach (var property in type.Properties.Where(ReadOnlyMembers.IsSkipped))
         {
             property.Set = ReadOnlyMembers.SetterOf(property);
         }
@@ -60,12 +60,13 @@ internal static class WebJson
 
         if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })
         {
-            var own = type.OnSerializing;
-            type.OnSerializing = value =>
-            {
-                RejectDerived(type, value.GetType());
-                own?.Invoke(value);
-            };
+            type.OnSerializing += value => RejectDerived(type, value.GetType());
+        }
+
+        string[] computed = [.. type.Properties.Where(ReadOnlyMembers.IsSkipped).Select(static one => one.Name)];
+        if (computed.Length > 0 && ReadOnlyMembers.HasPrivateData(type.Type))
+        {
+            type.OnSerializing += value => ComputedProperties.RejectLoss(type, computed, value);
         }
     }
 

@@ -80,7 +80,34 @@ public sealed class PlainTypeTests : AccountTests
 
         Assert.Contains("'books'", failed.Message, StringComparison.Ordinal);
         Assert.Throws<NotSupportedException>(() => Client.Table<Crate>("t"));
-        Assert.Throws<NotSupportedException>(() => Client.Table<Taxed>("t"));
+    }
+
+    [Theory]
+    [InlineData("price")]
+    [InlineData("tags")]
+    [InlineData("notes")]
+    public async Task Update_of_private_data_behind_a_computed_property_is_rejected(string property)
+    {
+        await StoreAsync("{'name':'a'}");
+
+        var failed = await Assert.ThrowsAsync<NotSupportedException>(() =>
+            Client.Table<Hidden<string>>("t").UpdateAsync("1", row => row!.Change(property, "x"), null, Cancellation)
+        );
+
+        Assert.Contains($"'{property}'", failed.Message, StringComparison.Ordinal);
+        Assert.Equal("{'name':'a'}", await StoredAsync());
+    }
+
+    [Fact]
+    public async Task Computed_properties_may_use_private_fields_that_lose_nothing()
+    {
+        await StoreAsync("{}");
+        var lines = Client.Table<Position>("t");
+
+        await lines.PutAsync("1", new(4) { Name = " tea " }, null, Cancellation);
+
+        var line = (await lines.GetAsync("1", null, Cancellation)).Row!.Value;
+        Assert.Equal(("tea", 3, 4, 8), (line.Name, line.Length, line.Count, line.Tax));
     }
 
     [Fact]
@@ -143,13 +170,57 @@ public sealed class PlainTypeTests : AccountTests
 
     private sealed record Crate(System.Collections.ObjectModel.ReadOnlyCollection<int> Sizes);
 
-    private sealed class Taxed
+    private sealed class Hidden<T>
     {
+        private readonly List<T> _tags = [];
         private int _price;
 
         public int Price => _price + 20;
 
-        public void Raise() => _price++;
+        public IEnumerable<T> Tags
+        {
+            get
+            {
+                foreach (var tag in _tags)
+                {
+                    yield return tag;
+                }
+            }
+        }
+
+        public T[] Notes => CopyNotes();
+
+        private List<T> OwnNotes { get; } = [];
+
+        public Hidden<T> Change(string property, T element)
+        {
+            _price += property == "price" ? 1 : 0;
+            _tags.AddRange(property == "tags" ? [element] : []);
+            OwnNotes.AddRange(property == "notes" ? [element] : []);
+            return this;
+        }
+
+        private T[] CopyNotes() => [.. OwnNotes];
+    }
+
+    private sealed class Position(int count)
+    {
+        private readonly int _rate = 2;
+        private string? _name;
+
+        public string Name
+        {
+            get => _name ?? "";
+            set => _name = value.Trim();
+        }
+
+        public int Length => _name?.Length ?? 0;
+
+        public int Count => count;
+
+        public int Tax => count * _rate;
+
+        public string Tracking => $"{_name}-{Guid.NewGuid()}";
     }
 
     private sealed class Offer
