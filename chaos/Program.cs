@@ -8,6 +8,7 @@ using RaftCluster.Chaos.Archive;
 using RaftCluster.Chaos.Autopilot;
 using RaftCluster.Chaos.Devices;
 using RaftCluster.Chaos.Documents;
+using RaftCluster.Chaos.Drills;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.Flood;
 using RaftCluster.Chaos.Runs;
@@ -54,6 +55,7 @@ static RootCommand CreateRoot()
         root.Add(DevicesCommand.Create());
         root.Add(ArchiveCommand.Create());
         root.Add(AutopilotRun.CreateCommand());
+        root.Add(DrillCommand.Create());
         root.Add(AgeingCommand.Create());
         root.Add(FloodCommand.Create());
         root.Add(PowerCommand.Create());
