@@ -145,6 +145,14 @@ internal static class ReplicaRejections
             {
                 Retryable = true,
             },
+            RowOutcome.CatchingUp => new Problem(
+                ProblemCode.TooFewCopies,
+                "this node is still catching up with the cluster, and does not know the table's replicas yet; nothing "
+                    + "was done. Retry, or try another node"
+            )
+            {
+                Retryable = true,
+            },
             // A row records a limited number of writer ids (origins). Stand-ins, the members that take a write while
             // the row's owners are down, may use only half of them. At the full limit, no new node can write the row.
             // At the stand-ins' limit (the next case), an owner still can.

@@ -102,7 +102,10 @@ internal sealed record LeaderlessServices(
         // A table without partitions is not placed, and has one replica on each voter.
         if (table.Definition.Leaderless is not { Partitions: > 0, N: { } n })
         {
-            return options.CheckAgainst(Gossip.Voters.Replicas);
+            // The voters may be those of an old list. A complete replica has learned the current ones from the others.
+            return Local.IsCatchingUp && Local.IsIncomplete(table.Created)
+                ? new RowOutcome.CatchingUp()
+                : options.CheckAgainst(Gossip.Voters.Replicas);
         }
 
         // A placed table has n replicas. It rejects requests while a restore has yet to load its rows.

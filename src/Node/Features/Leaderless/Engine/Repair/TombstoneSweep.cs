@@ -52,7 +52,10 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         // A learner has no index among the voters, and stores only partitions of placed tables.
         var isLearner = members.LocalIndex < 0;
         var tables = isLearner ? services.Tables.Placed : services.Tables.Leaderless;
-        if (tables.Count == 0)
+
+        // By an old list of members, a pass could raise the minimum generation without the current ones. They would
+        // then take their folders for old copies.
+        if (tables.Count == 0 || services.Local.IsCatchingUp)
         {
             return;
         }

@@ -58,6 +58,11 @@ internal sealed partial class LocalReplicaManager(
     /// <summary>The tables that the folder had at its opening. <c>LostTables</c> checks them against the log.</summary>
     public IReadOnlyList<long> TablesAtStart { get; private set; } = [];
 
+    /// <summary>
+    /// Whether this node has lost its log and has yet to catch up. Its log may then list the voters of long ago.
+    /// </summary>
+    public bool IsCatchingUp => nodes.LostUpTo == long.MaxValue;
+
     /// <summary>The replica; null until it is open.</summary>
     public LocalReplica? Current => Volatile.Read(ref _replica);
 
