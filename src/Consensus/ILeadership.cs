@@ -32,6 +32,9 @@ public abstract record LeadershipResult
 {
     private LeadershipResult() { }
 
+    /// <summary>Whether a command that did not succeed may have started an election, which can't be undone.</summary>
+    public bool HasCampaign { get; init; }
+
     /// <summary>The command succeeded.</summary>
     /// <param name="Leader">The current leader; null when none is known.</param>
     public sealed record Done(Member? Leader) : LeadershipResult;

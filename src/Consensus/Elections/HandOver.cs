@@ -78,6 +78,7 @@ internal sealed class HandOver(
         {
             var rejections = new List<string>();
             var term = leaderTerm();
+            var hasCampaign = false;
 
             // Unreachable voters come last, and are tried only so that the rejection lists them too.
             var bestFirst = peers
@@ -92,7 +93,7 @@ internal sealed class HandOver(
             {
                 if (!raft.LeadsWithCommit)
                 {
-                    return new LeadershipResult.NotLeader();
+                    return new LeadershipResult.NotLeader { HasCampaign = hasCampaign };
                 }
 
                 var result = await TransferAsync(successor, cancellation);
@@ -102,11 +103,15 @@ internal sealed class HandOver(
                 }
 
                 rejections.Add(rejected.Why);
+                hasCampaign |= rejected.HasCampaign;
             }
 
             return new LeadershipResult.Rejected(
                 rejections.Count == 0 ? "there is no other node" : string.Join("; ", rejections)
-            );
+            )
+            {
+                HasCampaign = hasCampaign,
+            };
         }
     }
 
@@ -206,7 +211,10 @@ internal sealed class HandOver(
             {
                 return new LeadershipResult.Rejected(
                     $"{successor.Id} did not take over in time, and {leader.Id} is now the leader"
-                );
+                )
+                {
+                    HasCampaign = true,
+                };
             }
 
             await WaitUntilServingAsync(link, limit.Token);
@@ -214,7 +222,7 @@ internal sealed class HandOver(
         }
         catch (OperationCanceledException)
         {
-            return new LeadershipResult.Rejected($"{successor.Id} did not take over in time");
+            return new LeadershipResult.Rejected($"{successor.Id} did not take over in time") { HasCampaign = true };
         }
     }
 

@@ -108,6 +108,7 @@ internal sealed partial class LeadershipChanges(
         }
 
         // Keep campaigning until some node leads, or the caller cancels.
+        var term = raft.Term;
         try
         {
             while (true)
@@ -133,7 +134,10 @@ internal sealed partial class LeadershipChanges(
             var responses = elector.LastResponses;
             return new LeadershipResult.Rejected(
                 $"{options.Self.Id} was not elected{(responses.Length > 0 ? $": {responses}" : "")}"
-            );
+            )
+            {
+                HasCampaign = raft.Term != term,
+            };
         }
         finally
         {

@@ -27,6 +27,35 @@ internal static class EarlierEffects
             }
             : problem;
 
+    /// <summary>
+    /// Takes the result of a handler's attempt on the leader. One that has failed may have changed something, in the
+    /// log or in memory, unless the handler says otherwise with <see cref="Result.Declined"/>.
+    /// </summary>
+    /// <returns>The result to respond with; null if the request is to be tried again.</returns>
+    public static Result? OfAttempt(RequestContext request, Result? result)
+    {
+        if (result is null or Result.Rejected && request.MayChange)
+        {
+            request.RecordPossibleEffect();
+        }
+
+        return result switch
+        {
+            Result.Declined(null) => null,
+            Result.Declined({ } problem) => new Result.Rejected(problem),
+            _ => result,
+        };
+    }
+
+    /// <summary>Turns a failure into <see cref="Result.Declined"/>, for an attempt that has changed nothing.</summary>
+    public static Result None(Result? result) =>
+        result switch
+        {
+            null => new Result.Declined(),
+            Result.Rejected(var problem) => new Result.Declined(problem),
+            _ => result,
+        };
+
     public static string Describe(string lastError) =>
         $"an earlier step or attempt of this request may have taken effect. The last one failed: {lastError}";
 }

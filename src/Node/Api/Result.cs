@@ -143,6 +143,12 @@ internal abstract record Result
     /// <summary>This node leads no longer, and the node that forwarded the request must find the leader.</summary>
     public sealed record NotLeader : Result;
 
+    /// <summary>
+    /// An attempt on <see cref="LeaderPath"/> has left nothing behind that its problem does not report. Without a
+    /// problem, the request is tried again, at whichever node leads.
+    /// </summary>
+    public sealed record Declined(Problem? Problem = null) : Result;
+
     /// <summary>The caller is gone.</summary>
     public sealed record Abandoned : Result;
 }

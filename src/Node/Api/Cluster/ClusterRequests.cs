@@ -55,15 +55,18 @@ internal static class ClusterRequests
             async (request, cancellation) =>
                 change is null ? new Result.MembersListed(Members(request.Node), IsAdded: false)
                 // The members may have changed while the request waited for a leader.
-                : CheckRight(request, change) is { } forbidden ? new Result.Rejected(forbidden)
+                : CheckRight(request, change) is { } forbidden ? new Result.Declined(forbidden)
                 : ResultOf(request.Node, change, await request.Node.Consensus.ChangeMembersAsync(change, cancellation)),
             body,
             // A retry of a change whose outcome is unknown might apply it twice.
             isIdempotent: false
         );
 
-    /// <summary>The result of a change; null if this node does not lead, so that the request is forwarded.</summary>
-    private static Result? ResultOf(NodeServices node, MemberChange change, MembershipResponse response)
+    /// <summary>
+    /// The result of a change. Its outcome is about the list of members alone: a removal that waits for partitions to
+    /// move is "not applied", because only then do clients repeat it.
+    /// </summary>
+    private static Result ResultOf(NodeServices node, MemberChange change, MembershipResponse response)
     {
         switch (response)
         {
@@ -71,18 +74,26 @@ internal static class ClusterRequests
                 var members = Members(node) with { Warning = done.Warning ?? PromotionWarning(change, done) };
                 return new Result.MembersListed(members, IsAdded: done.Changed && change is MemberChange.Add);
             case MembershipResponse.NotLeader:
-                return null;
+                return new Result.Declined();
+            case MembershipResponse.Rejected { Reason: MembershipRejection.ChangeInProgress } waiting
+                when change is MemberChange.Remove:
+                return new Result.Declined(
+                    ProblemOf(response) with
+                    {
+                        Detail = $"{waiting.Detail}; {change.Id} was not removed",
+                    }
+                );
             case MembershipResponse.Rejected { Reason: MembershipRejection.MembersTooOld }
                 when change is MemberChange.Raise or MemberChange.Alter { Priority: not null }:
                 // The state version can't be raised until an operator has upgraded the older members, so a client's
                 // retries would only delay this error.
-                return new Result.Rejected(ProblemOf(response) with { Retryable = false });
+                return new Result.Declined(ProblemOf(response) with { Retryable = false });
             case MembershipResponse.Rejected { Reason: MembershipRejection.TooManyMembers }
                 when change is MemberChange.Add { IsReplica: true }:
                 // Other replicas come and go, so this one waits for a place.
-                return new Result.Rejected(ProblemOf(response) with { Retryable = true });
+                return new Result.Declined(ProblemOf(response) with { Retryable = true });
             default:
-                return new Result.Rejected(ProblemOf(response));
+                return new Result.Declined(ProblemOf(response));
         }
     }
 
@@ -162,7 +173,10 @@ internal static class ClusterRequests
     public static Problem ProblemOf(NodeServices node, LeadershipResult result) =>
         result switch
         {
-            LeadershipResult.Rejected rejected => NotChanged(rejected.Why),
+            LeadershipResult.Rejected rejected => NotChanged(rejected.Why) with
+            {
+                Outcome = result.HasCampaign ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
+            },
             LeadershipResult.NotLeader => new Problem(ProblemCode.NoLeader, $"{node.Options.Node} is not the leader")
             {
                 Retryable = true,

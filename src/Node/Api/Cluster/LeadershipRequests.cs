@@ -98,6 +98,11 @@ internal static class LeadershipRequests
             {
                 return ResultOf(node, result);
             }
+
+            if (result.HasCampaign)
+            {
+                request.RecordPossibleEffect();
+            }
         }
         else
         {

@@ -46,20 +46,26 @@ internal static class LeaseRequests
     /// Renews several leases on the leader, which confirms its leadership once for all of them. If a lease has rows
     /// that are shared with other clusters (sites), their new expiry is replicated to those too.
     /// </summary>
-    public static async Task<LeaseResponse[]> RenewAsync(NodeServices node, long[] ids, CancellationToken cancellation)
+    /// <param name="renewing">Called before the first renewal.</param>
+    public static async Task<LeaseResponse[]> RenewAsync(
+        NodeServices node,
+        long[] ids,
+        CancellationToken cancellation,
+        Action? renewing = null
+    )
     {
         if (node.Consensus.IsReadOnly)
         {
             return await Task.WhenAll(
                 ids.Select(async id =>
                     node.Sites.RenewalOf(id) is null
-                        ? await node.Leases.KeepAliveAsync(id, cancellation)
+                        ? (await node.Leases.KeepAliveAsync([id], cancellation, renewing))[0]
                         : new LeaseResponse.Blocked()
                 )
             );
         }
 
-        var responses = await node.Leases.KeepAliveAsync(ids, cancellation);
+        var responses = await node.Leases.KeepAliveAsync(ids, cancellation, renewing);
         return await Task.WhenAll(ids.Select((id, at) => ShareRenewalAsync(node, id, responses[at], cancellation)));
     }
 
@@ -106,10 +112,20 @@ internal static class LeaseRequests
         RequestContext request,
         long id,
         CancellationToken cancellation
-    ) =>
-        request.Node.Sites.CheckLease(id, isRenewal: true) is { } standby
-            ? new Result.Rejected(standby)
-            : KeepAliveResult(request, id, (await RenewAsync(request.Node, [id], cancellation))[0]);
+    )
+    {
+        if (request.Node.Sites.CheckLease(id, isRenewal: true) is { } standby)
+        {
+            return new Result.Declined(standby);
+        }
+
+        var hasBegun = false;
+        var response = (await RenewAsync(request.Node, [id], cancellation, renewing: () => hasBegun = true))[0];
+        var result = KeepAliveResult(request, id, response);
+        return hasBegun && response is LeaseResponse.NotLeader or LeaseResponse.NoSpace
+            ? result
+            : EarlierEffects.None(result);
+    }
 
     private static Result? KeepAliveResult(RequestContext request, long id, LeaseResponse response)
     {

@@ -10,7 +10,9 @@ internal static class LeaderPath
 {
     /// <summary>Runs the request and responds.</summary>
     /// <param name="decide">
-    /// Computes the result on a node that believes it leads. It returns null if the node turns out not to.
+    /// Computes the result on a node that believes it leads. It returns null to be tried again, as when the node turns
+    /// out not to. If the request may change something, null and an error make its outcome unknown: an attempt that
+    /// has changed nothing returns <see cref="Result.Declined"/> instead.
     /// </param>
     /// <param name="isIdempotent">Whether it may be forwarded again when its outcome is unknown.</param>
     /// <param name="isRenewal">Whether it renews leases, and so must not wait for a slow entry.</param>
@@ -37,7 +39,8 @@ internal static class LeaderPath
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             var isReady = leads && (!isRenewal || await request.Node.Leases.RenewsAsync(deadline.Token));
             var result = isReady
-                ? await LeaderChecks.RejectAsync(request, deadline, isRenewal) ?? await decide(request, deadline.Token)
+                ? await LeaderChecks.RejectAsync(request, deadline, isRenewal)
+                    ?? EarlierEffects.OfAttempt(request, await decide(request, deadline.Token))
                 : null;
             // A request is forwarded only once: NotLeader makes the node that forwarded it look for the leader again.
             // TryAsync returns null if it got no response from a leader, and then this loop tries again. At the

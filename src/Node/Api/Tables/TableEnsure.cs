@@ -73,11 +73,6 @@ internal sealed class TableEnsure(WantedTable wanted, bool isDryRun, ReadOnlyMem
         var result = await ReadAdmission.CatchUpAsync(request, deadline) is { } stale
             ? new Result.Rejected(stale)
             : await (isDryRun ? RehearseAsync(request, deadline) : ChangeAsync(request, deadline));
-        if (_changes.Count > 0)
-        {
-            request.RecordPossibleEffect();
-        }
-
         return result switch
         {
             Result.Rejected({ Outcome: ProblemOutcome.Unknown } unknown) => new Result.Rejected(
@@ -93,7 +88,7 @@ internal sealed class TableEnsure(WantedTable wanted, bool isDryRun, ReadOnlyMem
                     Outcome = problem.Retryable ? ProblemOutcome.Unknown : ProblemOutcome.Applied,
                 }
             ),
-            _ => result,
+            _ => _changes.Count > 0 ? result : EarlierEffects.None(result),
         };
     }
 

@@ -97,10 +97,15 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         (await KeepAliveAsync([id], cancellation))[0];
 
     /// <summary>Renews several leases with one confirmation, and returns a response for each.</summary>
-    public async ValueTask<LeaseResponse[]> KeepAliveAsync(long[] ids, CancellationToken cancellation)
+    /// <param name="renewing">Called before the first renewal. From then on, a failure may leave some renewed.</param>
+    public async ValueTask<LeaseResponse[]> KeepAliveAsync(
+        long[] ids,
+        CancellationToken cancellation,
+        Action? renewing = null
+    )
     {
         var from = Now;
-        if (await WaitForReadIndexAsync(renewed: ids, cancellation) is not { } tenure)
+        if (await WaitForReadIndexAsync(renewed: ids, cancellation, renewing) is not { } tenure)
         {
             return Array.ConvertAll(ids, static LeaseResponse (_) => new LeaseResponse.NotLeader());
         }
@@ -337,7 +342,11 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// applied. Null if this node does not lead, or the wait is cancelled.
     /// </summary>
     /// <param name="renewed">The leases of a renewal, which waits only if an entry may affect them.</param>
-    private async ValueTask<Tenure?> WaitForReadIndexAsync(long[]? renewed, CancellationToken cancellation)
+    private async ValueTask<Tenure?> WaitForReadIndexAsync(
+        long[]? renewed,
+        CancellationToken cancellation,
+        Action? confirmed = null
+    )
     {
         if (await LoadedAsync(cancellation, isRenewal: renewed is not null) is not { } tenure)
         {
@@ -357,6 +366,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
                 return null;
             }
 
+            confirmed?.Invoke();
             if (renewed is not null && !tenure.Loaded.IsCompleted)
             {
                 index = await RenewEarlyAsync(tenure, renewed, index, cancellation);

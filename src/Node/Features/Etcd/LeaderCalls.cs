@@ -48,13 +48,13 @@ internal static class LeaderCalls
         return localReply ?? EtcdRejections.Of(call, call.Result);
 
         // A Result can't carry etcd's reply, so that is left in localReply. The return value only steers LeaderPath:
-        // - Null means that this node no longer leads, so the call must be forwarded.
+        // - Declined means that this node no longer leads, so the call must be forwarded.
         // - AlreadyResponded means that the call is done, and that code outside LeaderPath sends the response.
         async ValueTask<Result?> TryHandleLocallyAsync(RequestContext request, CancellationToken cancellation)
         {
             var reply = await handleLocally();
             localReply = ReferenceEquals(reply.Status, ForwardToLeader) ? default(Reply?) : reply;
-            return localReply is null ? null : new Result.AlreadyResponded();
+            return localReply is null ? new Result.Declined() : new Result.AlreadyResponded();
         }
     }
 

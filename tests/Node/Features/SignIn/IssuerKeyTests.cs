@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.SignIn;
 
 namespace RaftCluster.Tests.Node.Features.SignIn;
@@ -19,13 +20,24 @@ public sealed class IssuerKeyTests : SignInFixture
         await DefineAsync();
         (Provider.Status, Provider.Jwks) = (status, body ?? Provider.Jwks.PadRight(KeyFetcher.MaxResponseLength + 1));
 
-        Assert.Equal("issuer-unavailable", (await ExpectAsync(503, Refresh)).Code);
+        var failed = await ExpectAsync(503, Refresh);
+        Assert.Equal(("issuer-unavailable", "not-applied"), (failed.Code, failed.Outcome));
         var redefined = await DefineAsync("{'deny':['eve']}");
 
         Assert.Contains(error, redefined.Json.Text("error"), StringComparison.Ordinal);
         await ExpectAsync(200, "GET /v1/whoami", Jwt());
         var unknown = await ExpectAsync(503, "GET /v1/whoami", new TestKey("two").Sign(Claims()));
         Assert.True(unknown.Json.GetProperty("retryable").GetBoolean());
+    }
+
+    [Fact]
+    public async Task Refresh_whose_keys_may_be_stored_is_unknown()
+    {
+        await DefineAsync();
+        Provider.Jwks = MockProvider.SetOf(new TestKey("two").Jwk());
+        Leader.Consensus.Answer = static _ => new Proposal.Unknown("it is late");
+
+        Assert.Equal("unknown", (await ExpectAsync(503, Refresh)).Outcome);
     }
 
     [Fact, Long]

@@ -172,7 +172,7 @@ public sealed class WorkerTests
         await node.PutAsync("a", "1");
         node.Consensus.Answer = _ => new Proposal.Overloaded();
 
-        await node.ExpectAsync(503, "POST", $"{TestWorker.Path}/take", null, "Raft-Wait: 200ms");
+        await node.ExpectAsync(504, "POST", $"{TestWorker.Path}/take", null, "Raft-Wait: 200ms");
         node.Consensus.Answer = null;
 
         Assert.Equal("1", Assert.Single((await node.TakeAsync()).Events).Text("attempt"));

@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Tests.Node.Features.Subscriptions;
 
 namespace RaftCluster.Tests.Node.Http.Forwarding;
 
@@ -75,6 +76,94 @@ public sealed class EarlierEffectsTests
 
         Assert.Equal(("overloaded", "unknown"), (response.Code, response.Outcome));
     }
+
+    [Theory]
+    [InlineData("take")]
+    [InlineData("pause")]
+    public async Task Subscription_change_that_may_be_saved_is_unknown(string action)
+    {
+        var members = TestNode.Members(2);
+        await using var next = await StartRefusingLeaderAsync(members[0], isEarlierRelease: false, "overloaded");
+        await using var node = await TestNode.StartAsync(members[1], members);
+        node.Consensus.Lead();
+        await node.SubscribeAsync();
+        await node.PutAsync("a", "1");
+        await node.StatusAsync();
+        node.Consensus.Answer = _ =>
+        {
+            Depose(node, members[0]);
+            return new Proposal.Unknown("it was deposed");
+        };
+
+        var begun = await node.SendAsync("POST", $"{TestWorker.Path}/{action}");
+        var later = await node.SendAsync("POST", $"{TestWorker.Path}/{action}");
+
+        Assert.Equal(("overloaded", "unknown", "not-applied"), (begun.Code, begun.Outcome, later.Outcome));
+    }
+
+    [Fact]
+    public async Task Renewal_that_fails_after_its_confirmation_is_unknown()
+    {
+        var members = TestNode.Members(2);
+        await using var next = await StartRefusingLeaderAsync(members[0], isEarlierRelease: false, "overloaded");
+        await using var confirming = await TestNode.LeaderAsync();
+        await using var node = await TestNode.StartAsync(members[1], members);
+        node.Consensus.Lead();
+        var lease = await GrantAsync(node);
+        node.Consensus.Peers.Add(confirming.Consensus);
+        node.Consensus.BeforeReadIndex = () => Depose(node, members[0]);
+
+        var response = await node.SendAsync("PUT", lease);
+
+        Assert.Equal(("overloaded", "unknown"), (response.Code, response.Outcome));
+    }
+
+    [Fact]
+    public async Task Renewal_that_no_majority_has_confirmed_is_not_applied()
+    {
+        await using var node = await TestNode.LeaderAsync(time: TimeProvider.System);
+        var lease = await GrantAsync(node);
+        node.Consensus.IsCutOff = true;
+
+        var response = await node.SendAsync("PUT", lease, null, "Raft-Wait: 100ms");
+
+        Assert.Equal(("no-leader", "not-applied"), (response.Code, response.Outcome));
+    }
+
+    [Theory]
+    [InlineData("/v1/cluster/leader")]
+    [InlineData("/v1/cluster/failover")]
+    public async Task Change_of_the_leader_that_began_an_election_is_unknown(string target)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        (node.Consensus.LeadershipRefusal, node.Consensus.HasCampaign) = ("n2 did not take over in time", true);
+
+        var response = await node.SendAsync("POST", target, "{}", Json);
+
+        Assert.Equal(("leader-not-changed", "unknown"), (response.Code, response.Outcome));
+    }
+
+    [Fact]
+    public async Task Removal_that_waits_for_partitions_is_left_to_be_repeated()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        node.Consensus.AnswerToChange = static _ => new MembershipResponse.Rejected(
+            MembershipRejection.ChangeInProgress,
+            "n2 still holds 3 partitions"
+        );
+
+        var response = await node.SendAsync("DELETE", "/v1/members/n2");
+
+        Assert.Equal(("change-in-progress", "not-applied"), (response.Code, response.Outcome));
+        Assert.True(response.Json.GetProperty("retryable").GetBoolean());
+        Assert.Equal("n2 still holds 3 partitions; n2 was not removed", response.Json.Text("detail"));
+    }
+
+    private static void Depose(TestNode node, Member next) =>
+        node.Consensus.Leadership = new LeadershipInfo(Role.Follower, next, Term: 9);
+
+    private static async Task<string> GrantAsync(TestNode node) =>
+        $"/v1/leases/{(await node.SendAsync("PUT", "/v1/kv/a?ttl=1h", "v")).Json.Text("lease")}";
 
     /// <summary>Refuses the first forwarded request as a deposed leader does, and rejects the next.</summary>
     private static async Task<WebApplication> StartRefusingLeaderAsync(Member at, bool isEarlierRelease, string next)

@@ -211,7 +211,8 @@ public sealed class MembersTests
         var answer = await node.SendAsync("DELETE", "/v1/members/n1");
 
         Assert.Equal((status, code, "not-applied"), (answer.Status, answer.Code, answer.Outcome));
-        Assert.Equal("because; nothing was done", answer.Json.GetProperty("detail").GetString());
+        var ending = reason == MembershipRejection.ChangeInProgress ? "n1 was not removed" : "nothing was done";
+        Assert.Equal($"because; {ending}", answer.Json.GetProperty("detail").GetString());
         Assert.Equal(retryable, answer.Json.GetProperty("retryable").GetBoolean());
     }
 

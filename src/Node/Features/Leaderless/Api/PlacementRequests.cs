@@ -73,7 +73,7 @@ internal static class PlacementRequests
             {
                 if (ClusterRequests.MemberOf(request.Node, id) is null)
                 {
-                    return new Result.Rejected(
+                    return new Result.Declined(
                         new Problem(ProblemCode.NoSuchMember, $"{id} is not a member; nothing was done")
                     );
                 }
@@ -81,12 +81,12 @@ internal static class PlacementRequests
                 if (request.Node.Consensus.Status.Members.Any(one => one.Member.Id == id && one.Configured.IsReplica))
                 {
                     var detail = $"{id} is a read replica, which stores no partitions; nothing was done";
-                    return new Result.Rejected(new Problem(ProblemCode.NotSupported, detail));
+                    return new Result.Declined(new Problem(ProblemCode.NotSupported, detail));
                 }
 
                 if (weight is { } newWeight && placement.RejectWeight(id, newWeight) is { } why)
                 {
-                    return new Result.Rejected(
+                    return new Result.Declined(
                         new Problem(ProblemCode.WouldLoseQuorum, $"{why}; nothing was done", "weight")
                     );
                 }
@@ -154,7 +154,7 @@ internal static class PlacementRequests
             {
                 if (placement.RejectBackup(rows) is { } why)
                 {
-                    return new Result.Rejected(Problem.Malformed("body", $"{why}; nothing was loaded"));
+                    return new Result.Declined(Problem.Malformed("body", $"{why}; nothing was loaded"));
                 }
 
                 return await placement.LoadAsync(rows, cancellation) is { } count
@@ -172,8 +172,7 @@ internal static class PlacementRequests
         );
     }
 
-    // Checks the admin right, and runs a change on the leader, forwarding the request if needed. A null result means
-    // that this node no longer leads.
+    // Checks the admin right, and runs a change on the leader, forwarding the request if needed.
     private static ValueTask RunOnLeaderAsync(
         RequestContext request,
         byte[] body,
@@ -197,18 +196,18 @@ internal static class PlacementRequests
                 // linearizable read.
                 await request.Node.Gate.ConfirmAsync(cancellation) == ReadGateResult.Open
                     ? await decide(request.Node.Get<LeaderlessNode>().Placement, cancellation)
-                    : null,
+                    : new Result.Declined(),
             body
         );
     }
 
-    // A null proposal means that nothing had to be written. A null result has the request sent to the new leader.
-    private static Result? ResultOfProposal(Proposal? proposal, Result done) =>
+    // A null proposal means that nothing had to be written.
+    private static Result ResultOfProposal(Proposal? proposal, Result done) =>
         proposal switch
         {
             null or Proposal.Done => done,
-            Proposal.NotLeader => null,
-            _ => new Result.Rejected(Rejections.OfProposal(proposal, isRetryable: true)!),
+            Proposal.NotLeader => new Result.Declined(),
+            _ => new Result.Declined(Rejections.OfProposal(proposal, isRetryable: true)!),
         };
 
     private static Problem? CheckPlaced(string name, Table? table) =>

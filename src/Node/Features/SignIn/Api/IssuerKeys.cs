@@ -97,6 +97,15 @@ internal sealed class IssuerKeys(
                         continue;
                     case Proposal.NotLeader:
                         return null;
+                    case Proposal.Unknown:
+                        const string Late = "the keys were not stored in time, but may still be";
+                        return new Result.Rejected(
+                            Unavailable(Late).Problem with
+                            {
+                                Detail = Late,
+                                Outcome = ProblemOutcome.Unknown,
+                            }
+                        );
                     default:
                         return Unavailable("the keys could not be stored in time");
                 }
@@ -160,7 +169,9 @@ internal sealed class IssuerKeys(
         if (!isThrottled || issuers.Current.Named(name) is null)
         {
             // The provider gets half of the request's time, which leaves the rest for storing the result.
-            return await RefreshAsync(name, request.Options.Wait / 2, acceptsEmpty: true, deadline);
+            return EarlierEffects.None(
+                await RefreshAsync(name, request.Options.Wait / 2, acceptsEmpty: true, deadline)
+            );
         }
 
         return await RefreshThrottledAsync(name) && issuers.Current.Named(name) is { } issuer

@@ -41,7 +41,7 @@ internal static class SiteListing
                 using var rows = request.ReadRows();
                 if (compared is not null && !request.Node.Get<SiteService>().RequestComparison(rows, compared))
                 {
-                    return new Result.Rejected(SiteRemoval.Absent(compared));
+                    return new Result.Declined(SiteRemoval.Absent(compared));
                 }
 
                 var localSite = OwnSite.Read(rows);

@@ -40,7 +40,7 @@ internal sealed class HomeQuota(RequestContext request, IEnumerable<RowGrowth> g
         {
             if (!request.MayStartAfter(node.Time.GetElapsedTime(startedAt)))
             {
-                return new Result.Rejected(Forwarding.TimedOut(request));
+                return new Result.Declined(Forwarding.TimedOut(request));
             }
 
             var remote =
@@ -51,7 +51,7 @@ internal sealed class HomeQuota(RequestContext request, IEnumerable<RowGrowth> g
             {
                 if (node.StoredBytes.Check(request, growths, remote) is { } overQuota)
                 {
-                    return new Result.Rejected(overQuota);
+                    return new Result.Declined(overQuota);
                 }
 
                 await write.WriteAsync(keys);

@@ -6,7 +6,8 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// Runs one request on a subscription, on the leader. It returns null to have the request tried again.
+/// Runs one request on a subscription, on the leader. It returns null to have the request tried again, and
+/// <see cref="Result.Declined"/> for a failure that has changed nothing.
 /// </summary>
 internal delegate ValueTask<Result?> SubscriptionStep(Subscription subscription, CancellationToken cancellation);
 
@@ -40,10 +41,10 @@ internal static class SubscriptionRequests
         RunAsync(
             request,
             name,
-            (subscription, cancellation) =>
+            async (subscription, cancellation) =>
             {
                 subscription.Ledger.Change(static ledger => ledger.PauseFor("it was paused on request"));
-                return SaveChangeAsync(request, subscription, cancellation);
+                return await SaveAndGetStatusAsync(subscription, cancellation);
             },
             confirmsLeadership: true
         );
@@ -61,21 +62,21 @@ internal static class SubscriptionRequests
                 var current = await SaveAndGetStatusAsync(subscription, cancellation);
                 if (current is { Status: { State: SubscriptionState.Lost } lost })
                 {
-                    return new Result.Rejected(SubscriptionChecks.Lost(lost));
+                    return new Result.Declined(SubscriptionChecks.Lost(lost));
                 }
 
                 using (var rows = request.ReadRows())
                 {
                     if (subscription.FindDefinitionError(rows) is { } fault)
                     {
-                        return new Result.Rejected(
+                        return new Result.Declined(
                             new Problem(ProblemCode.Conflict, $"'{name}' can't be resumed: {fault}")
                         );
                     }
                 }
 
                 subscription.Ledger.Change(static ledger => ledger.Resume());
-                return await SaveChangeAsync(request, subscription, cancellation);
+                return await SaveAndGetStatusAsync(subscription, cancellation);
             },
             confirmsLeadership: true
         );
@@ -88,13 +89,13 @@ internal static class SubscriptionRequests
             async (subscription, cancellation) =>
                 await subscription.Saver.ReplayLettersAsync(cancellation) switch
                 {
-                    true => await SaveChangeAsync(request, subscription, cancellation),
+                    true => await SaveAndGetStatusAsync(subscription, cancellation),
                     false => Overloaded(
                         "there is not enough memory for a replay, because the unfinished events of all subscriptions "
                             + "use it up"
                     ),
                     // The call was cancelled, or this node no longer serves the subscription. Try again.
-                    null => null,
+                    null => (Result)new Result.Declined(),
                 },
             body
         );
@@ -104,13 +105,9 @@ internal static class SubscriptionRequests
             request,
             name,
             async (subscription, cancellation) =>
-            {
-                // From here on, a timeout must be reported as an unknown outcome.
-                request.RecordPossibleEffect();
-                return await subscription.Saver.DiscardLettersAsync(cancellation)
+                await subscription.Saver.DiscardLettersAsync(cancellation)
                     ? await SaveAndGetStatusAsync(subscription, cancellation)
-                    : null;
-            }
+                    : null
         );
 
     /// <summary>
@@ -140,7 +137,7 @@ internal static class SubscriptionRequests
             // Start just after the event "after", or without one, at the beginning.
             var from = default(EventPosition);
             return after is not null && subscription.Ids.Read(after, out from) is { } error
-                ? new Result.Rejected(Problem.Malformed("after", $"after {error}"))
+                ? new Result.Declined(Problem.Malformed("after", $"after {error}"))
                 : ReadLetters(request.Node, subscription, from.Next, max, memory ??= subscription.Letters.Reserve());
         }
     }
@@ -164,30 +161,29 @@ internal static class SubscriptionRequests
 
         async ValueTask<Result?> DecideAsync(RequestContext context, CancellationToken cancellation)
         {
-            // A null result has the request tried again, at whichever node leads then. TryFind is false if this node no
-            // longer leads. For an unknown name, it is true and finds null.
+            // TryFind is false if this node no longer leads. For an unknown name, it is true and finds null.
             if (
                 !await manager.LeadsAsync(confirmsLeadership, cancellation)
                 || !manager.TryFind(name, out var subscription)
             )
             {
-                return null;
+                return new Result.Declined();
             }
 
             var rejection = subscription is null
                 ? SubscriptionChecks.Absent(name)
                 : Authorize(context.Caller, subscription, use);
-            var result = rejection is null ? await step(subscription!, cancellation) : new Result.Rejected(rejection);
-            if (result is Result.Rejected && !confirmsLeadership)
+            var result = rejection is null ? await step(subscription!, cancellation) : new Result.Declined(rejection);
+            if (result is Result.Declined({ }) && !confirmsLeadership)
             {
                 // No save has proved the leadership. A deposed leader may lack a subscription that exists, for example.
                 // So confirm it now, and send the rejection only if that succeeds.
                 context.IsFresh = true;
-                return await manager.LeadsAsync(confirms: true, cancellation) ? result : null;
+                return await manager.LeadsAsync(confirms: true, cancellation) ? result : new Result.Declined();
             }
 
             // IsFresh makes the response report a staleness of zero, which only a confirmed leader may claim.
-            context.IsFresh = confirmsLeadership && result is not null;
+            context.IsFresh = confirmsLeadership && result is not (null or Result.Declined(null));
             return result;
         }
     }
@@ -237,7 +233,7 @@ internal static class SubscriptionRequests
         }
     }
 
-    private static Result.Rejected Overloaded(string detail) =>
+    private static Result.Declined Overloaded(string detail) =>
         new(new Problem(ProblemCode.Overloaded, detail) { Retryable = true });
 
     /// <summary>
@@ -253,18 +249,6 @@ internal static class SubscriptionRequests
         await subscription.Filler.CatchUpAsync(cancellation);
         var status = subscription.GetStatus();
         return await subscription.Saver.SaveAsync(cancellation, savesPosition: true) ? new(status) : null;
-    }
-
-    // Saves a change that the request has made to the ledger (the subscription's state in memory), and returns the
-    // status. From here on, a timeout must be reported as an unknown outcome.
-    private static async ValueTask<Result?> SaveChangeAsync(
-        RequestContext request,
-        Subscription subscription,
-        CancellationToken cancellation
-    )
-    {
-        request.RecordPossibleEffect();
-        return await SaveAndGetStatusAsync(subscription, cancellation);
     }
 
     private static Result ReadLetters(

@@ -10,9 +10,8 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// they are done (settle), and may renew its claim (extend).
 /// </summary>
 /// <remarks>
-/// Each request runs a step on the leader. A step returns null to be tried again, as when a save has failed or this
-/// node no longer serves the subscription. <c>Change</c> runs a function under the subscription's lock on its ledger,
-/// which tracks its events and claims.
+/// Each request runs a step on the leader. A step returns null to be tried again after a save has failed.
+/// <c>Change</c> runs a function under the subscription's lock on its ledger, which tracks its events and claims.
 /// </remarks>
 internal static class WorkerRequests
 {
@@ -74,7 +73,7 @@ internal static class WorkerRequests
                 // A lost subscription needs history that was dropped, so no event will come until it is replayed.
                 if (subscription.Ledger.IsLost && subscription.GetStatus() is { State: SubscriptionState.Lost } lost)
                 {
-                    return new Result.Rejected(SubscriptionChecks.Lost(lost));
+                    return new Result.Declined(SubscriptionChecks.Lost(lost));
                 }
 
                 var left = wait - node.Time.GetElapsedTime(started);
@@ -95,12 +94,12 @@ internal static class WorkerRequests
                     recheck() ?? SubscriptionRequests.Authorize(request.Caller, subscription, SubscriptionUse.Work);
                 if (revoked is not null)
                 {
-                    return new Result.Rejected(revoked);
+                    return new Result.Declined(revoked);
                 }
             }
 
             // The worker is gone, and needs no response. Or this node has stopped serving the subscription: try again.
-            return request.Aborted.IsCancellationRequested ? new Result.Abandoned() : null;
+            return request.Aborted.IsCancellationRequested ? new Result.Abandoned() : new Result.Declined();
         }
     }
 
@@ -133,7 +132,7 @@ internal static class WorkerRequests
             {
                 if (subscription.Ids.Read(id, out _) is { } error)
                 {
-                    return new Result.Rejected(Problem.Malformed(list, $"{id} in {list} {error}"));
+                    return new Result.Declined(Problem.Malformed(list, $"{id} in {list} {error}"));
                 }
             }
 
@@ -151,8 +150,6 @@ internal static class WorkerRequests
                 );
             }
 
-            // The verdicts are applied in memory. If the request fails from here on, its outcome is unknown.
-            request.RecordPossibleEffect();
             return await subscription.Saver.SaveAsync(cancellation) ? new ClaimUpdated(claim, open, Until: null) : null;
         }
     }
@@ -255,7 +252,7 @@ internal static class WorkerRequests
         return claim ?? 0;
     }
 
-    private static Result.Rejected? RejectIfWebhook(Subscription subscription) =>
+    private static Result.Declined? RejectIfWebhook(Subscription subscription) =>
         subscription.Definition.Push is null
             ? null
             : new(
@@ -266,10 +263,10 @@ internal static class WorkerRequests
             );
 
     // Claims are numbered in ascending order, so one beyond the last was never given.
-    private static Result.Rejected? RejectUnknownClaim(Subscription subscription, long claim) =>
+    private static Result.Declined? RejectUnknownClaim(Subscription subscription, long claim) =>
         claim > subscription.Ledger.Change(static ledger => ledger.LastClaim)
             ? Conflict($"subscription '{subscription.Name}' has never issued claim {claim}")
             : null;
 
-    private static Result.Rejected Conflict(string detail) => new(new Problem(ProblemCode.Conflict, detail, "claim"));
+    private static Result.Declined Conflict(string detail) => new(new Problem(ProblemCode.Conflict, detail, "claim"));
 }

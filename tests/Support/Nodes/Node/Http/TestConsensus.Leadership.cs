@@ -11,6 +11,9 @@ internal sealed partial class TestConsensus
     /// <summary>Why nothing can be done about who leads; null when everything can.</summary>
     public string? LeadershipRefusal { get; set; }
 
+    /// <summary>Whether such a refusal comes after an election has begun.</summary>
+    public bool HasCampaign { get; set; }
+
     /// <summary>What a drain must wait for.</summary>
     public Task<LeadershipResult>? EarlierHandOver { get; set; }
 
@@ -29,7 +32,9 @@ internal sealed partial class TestConsensus
         var heir = to is null ? Peers.FirstOrDefault() : Peers.Find(peer => peer._self.Id == to);
         if (LeadershipRefusal is not null || heir is null)
         {
-            return Result(new LeadershipResult.Rejected(LeadershipRefusal ?? $"{to} is no member"));
+            return Result(
+                new LeadershipResult.Rejected(LeadershipRefusal ?? $"{to} is no member") { HasCampaign = HasCampaign }
+            );
         }
 
         heir.Lead();
@@ -41,7 +46,7 @@ internal sealed partial class TestConsensus
     {
         if (LeadershipRefusal is { } why)
         {
-            return Result(new LeadershipResult.Rejected(why));
+            return Result(new LeadershipResult.Rejected(why) { HasCampaign = HasCampaign });
         }
 
         Lead();
