@@ -61,6 +61,12 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     /// <summary>No unevenness excuses a longer sync.</summary>
     private const int MaxLimitsExcused = 4;
 
+    /// <summary>
+    /// So many long syncs within <see cref="LimitsOfUnevenness"/> need no excuse, if they stay below the limit. Among
+    /// equally uneven disks one has to be first, but hardly this often.
+    /// </summary>
+    private const int FreeLongSyncs = 5;
+
     private const int MaxDoublings = 6;
 
     /// <summary>A smaller difference between two disks is not worth a change of leader.</summary>
@@ -76,6 +82,9 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     // When each voter last reported a long sync. Between two such syncs it may report none.
     private readonly Dictionary<string, TimeSpan> _heldAt = [];
     private readonly Dictionary<string, LongSyncs> _longSyncs = [];
+
+    // When this node's recent syncs reached half of the limit.
+    private readonly Queue<TimeSpan> _ownLongSyncs = [];
     private DiskView _view;
     private TimeSpan _jitter;
     private TimeSpan _syncedAt;
@@ -105,7 +114,8 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
     /// <summary>
     /// Whether a leader keeps sending heartbeats while its sync holds up a commit. Otherwise it falls silent, and so is
     /// replaced if the sync lasts for an election timeout, which is about half a limit. That is of no use unless a
-    /// majority of the voters, without this one, has had no such sync.
+    /// majority of the voters, without this one, has had no such sync. Nor is it for the first few syncs that end
+    /// within the limit.
     /// </summary>
     public bool IsSyncUsual { get; private set; }
 
@@ -137,11 +147,13 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
         _commit = view.Committing > 0 ? Continue(_commit, view.Committing) : null;
         _slowSince = IsMajority(IsQuicker) ? _slowSince ?? Now : null;
         Verdict = Judge();
+        var grace = CountOwnLongSyncs() <= FreeLongSyncs ? limit / 2 : TimeSpan.Zero;
         var excusing = view.Voters.Count(voter => ExcusedBy(voter) > AgeOf(_sync) + (limit / 2));
-        IsSyncUsual = view.Voters.Length - 1 - excusing <= view.Voters.Length / 2;
+        IsSyncUsual = AgeOf(_sync) < grace || view.Voters.Length - 1 - excusing <= view.Voters.Length / 2;
 
         // A silent leader is replaced before its sync counts as stalled, and its priority must not bring it back.
-        var losesLeadership = _commit is not null && !IsSyncUsual && IsBehindMajority(_sync, (_, _) => limit / 2);
+        var replacedAfter = Max(limit / 2, grace + (limit / 2) - Period);
+        var losesLeadership = _commit is not null && !IsSyncUsual && IsBehindMajority(_sync, (_, _) => replacedAfter);
         if (losesLeadership || Verdict is { Health: DiskHealth.Slow } or { IsOvertaken: true })
         {
             var relapses =
@@ -215,6 +227,22 @@ internal sealed class DiskRules(TimeSpan limit, TimeSpan firstProbation)
 
     /// <summary>Whether a voter has reported a term after this one.</summary>
     public bool KnowsTermAfter(long term) => _replies.Values.Any(known => known.Reply.Term > term);
+
+    private int CountOwnLongSyncs()
+    {
+        // A sync is first seen up to a tick after it began.
+        if (AgeOf(_sync) < limit / 2 && AgeOf(_sync) + Period >= limit / 2)
+        {
+            _ownLongSyncs.Enqueue(Now);
+        }
+
+        while (_ownLongSyncs.TryPeek(out var at) && Now - at > limit * LimitsOfUnevenness)
+        {
+            _ = _ownLongSyncs.Dequeue();
+        }
+
+        return _ownLongSyncs.Count;
+    }
 
     private DiskVerdict Judge()
     {

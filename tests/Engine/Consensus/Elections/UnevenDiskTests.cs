@@ -12,6 +12,7 @@ public sealed class UnevenDiskTests
     private const int StepMs = 10;
     private const int HeartbeatMs = 100;
     private const int ElectionTimeoutMs = 500;
+    private const int MaxHangMs = 1300;
     private const int Hang = int.MaxValue / 2;
 
     private static readonly string[] _names = ["n1", "n2", "n3"];
@@ -26,6 +27,8 @@ public sealed class UnevenDiskTests
             from seed in Enumerable.Range(1, 5)
             select (kind, seed)
         );
+
+    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 20)];
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -42,19 +45,28 @@ public sealed class UnevenDiskTests
                 _ => (int)Math.Pow(2000, random.NextDouble()),
             };
 
-        // No node can tell the first long syncs from a hang.
+        // No node can tell a first sync of over a second from a hang.
         Run(30_000, Draw);
 
         Assert.Null(Run(120_000, Draw));
         Assert.DoesNotContain(_disks, disk => disk.Rules.Verdict.IsOvertaken);
     }
 
+    [Theory, MemberData(nameof(Seeds))]
+    public void First_long_syncs_after_a_quiet_minute_keep_the_leader(int seed)
+    {
+        var random = new Random(seed);
+        Run(61_000, _ => 1);
+
+        Assert.Null(Run(30_000, _ => random.Next(20) == 0 ? 800 : 1));
+    }
+
     [Fact]
-    public void Leader_whose_disk_alone_hangs_is_replaced_after_the_timeout()
+    public void Leader_whose_disk_alone_hangs_is_replaced_within_a_bound()
     {
         Run(5000, _ => 1);
 
-        Assert.InRange(Run(5000, node => node == 0 ? Hang : 1)!.Value, 0, HeartbeatMs + ElectionTimeoutMs + StepMs);
+        Assert.InRange(Run(5000, node => node == 0 ? Hang : 1)!.Value, 0, MaxHangMs);
     }
 
     [Fact]
@@ -63,7 +75,7 @@ public sealed class UnevenDiskTests
         Run(StepMs, node => node == 1 ? 5000 : 1);
         Run(10_000, _ => 1);
 
-        Assert.InRange(Run(5000, node => node == 0 ? Hang : 1)!.Value, 0, HeartbeatMs + ElectionTimeoutMs + StepMs);
+        Assert.InRange(Run(5000, node => node == 0 ? Hang : 1)!.Value, 0, MaxHangMs);
     }
 
     [Fact]
@@ -80,7 +92,7 @@ public sealed class UnevenDiskTests
     {
         var random = new Random(1);
 
-        Assert.NotNull(Run(5000, node => node == 0 && random.Next(20) == 0 ? 800 : 1));
+        Assert.NotNull(Run(15_000, node => node == 0 && random.Next(20) == 0 ? 800 : 1));
         Assert.True(_disks[0].Rules.IsOnProbation);
     }
 
