@@ -30,6 +30,15 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
     /// </summary>
     public ConfigurationAt Settled => configurations.NewestUpTo(log, Math.Max(progress.Committed, NewestIndex - 1));
 
+    /// <summary>
+    /// The members of the last stored configuration, if the log lacks its entry, as after the node has given up its
+    /// log. That configuration may be uncommitted or of another history, so it only says whom to ask.
+    /// </summary>
+    public IEnumerable<Member> Former =>
+        configurations.Last is { } last && last.Index > NewestIndex
+            ? last.Configuration.Members.Where(one => !one.IsReplica).Select(one => one.Member)
+            : [];
+
     /// <param name="isIntact">Whether this node has all that it has ever stored.</param>
     public MembersReport Report(bool isIntact)
     {

@@ -61,15 +61,6 @@ internal sealed class ConfigurationStore
     /// <summary>The newest one on the disk, whether or not the log has its entry; null when there is none.</summary>
     public ConfigurationAt? Last => _known.LastOrDefault();
 
-    /// <summary>Whether a later configuration has other names or addresses than the first.</summary>
-    public bool HasOtherMembersLater =>
-        _known is var known
-        && known.Any(later =>
-            !later
-                .Configuration.Members.Select(one => one.Member)
-                .SequenceEqual(known[0].Configuration.Members.Select(one => one.Member))
-        );
-
     /// <summary>Reads the configurations of a data folder.</summary>
     /// <param name="stop">Ends the process when the disk fails later on.</param>
     /// <exception cref="LogDamageException">It is damaged.</exception>
@@ -259,8 +250,8 @@ internal sealed class ConfigurationStore
     }
 
     /// <summary>
-    /// Called before the node gives up its log, which may be unreadable. The newest configuration that is certainly
-    /// committed becomes the first. Otherwise the node would return to its initial members, and reject the others.
+    /// Called before a corrupt node gives up its log, which may be unreadable. The newest configuration that is
+    /// certainly committed becomes the first. Otherwise the node would return to its initial members.
     /// </summary>
     /// <param name="applied">Entries that the node has applied.</param>
     public void KeepCommitted((long Index, long Term)[] applied, ConfigurationMarker marker)

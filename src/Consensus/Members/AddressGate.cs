@@ -172,7 +172,11 @@ internal sealed partial class AddressGate(
             )
             {
                 _joinAskedAt = time.GetTimestamp();
-                _joinReports = Task.WhenAll(options.IdentifyAtJoin().Select(ReportOfAsync));
+
+                // A node that has given up its log asks the members that it had, as if --join named them.
+                var former = forks.Own.Newest is null ? members.Former : [];
+                var nodes = options.IdentifyAtJoin().Concat(former.Select(Task.FromResult<Member?>));
+                _joinReports = Task.WhenAll(nodes.Select(ReportOfAsync));
             }
 
             return _joinReports;

@@ -268,25 +268,19 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
         bool trustsLog
     )
     {
-        KeepMembers(folders, configurations);
+        // The commit marker may be a second old, and the rows may be unreadable.
+        var rows = RowReplay.PositionOf(folders.Current);
+        var marked = new CommitMarker(LocalDisk.Instance, folders.Data).Read() ?? default;
+        configurations.KeepCommitted(
+            [marked, (rows.Index, rows.Term)],
+            new ConfigurationMarker(LocalDisk.Instance, folders.Data)
+        );
 
         // The log is behind the rows if a crash has interrupted the installation of a snapshot.
         var installed = new LogMark(folders.Pointer.Term, folders.Pointer.Index);
         var end = trustsLog && folders.Pointer.HasOwnLog ? folders.Aside.FindEnd()?.Join(installed) : null;
         folders.BeginRebuild(reason);
         return end;
-    }
-
-    private static void KeepMembers(StoreFolders folders, ConfigurationStore configurations)
-    {
-        // The commit marker may be a second old, and the rows may be unreadable.
-        var data = folders.Data;
-        var rows = RowReplay.PositionOf(folders.Current);
-        var marked = new CommitMarker(LocalDisk.Instance, data).Read() ?? default;
-        configurations.KeepCommitted(
-            [marked, (rows.Index, rows.Term)],
-            new ConfigurationMarker(LocalDisk.Instance, data)
-        );
     }
 
     /// <summary>
@@ -307,12 +301,8 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
         }
         else if (isRebuildRequested && hasOthers)
         {
-            // A kept configuration also binds the node to its history, which an operator may want it to leave.
-            if (configurations.HasOtherMembersLater)
-            {
-                KeepMembers(folders, configurations);
-            }
-
+            // No configuration is kept: it would bind the node to a history that the operator may want it to leave.
+            // The stored ones only name the nodes that the AddressGate asks.
             folders.BeginRebuild("an operator asked for it");
 
             // The other nodes also replace a list of members that was lost.

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 
@@ -203,6 +204,33 @@ public sealed class ForkTests
 
         // Nothing listens at the former address of n1.
         Func<Member, PeerAddress> Without(string id) => to => to.Id == id ? cluster.Members[0].Peer : to.Peer;
+    }
+
+    [Fact, Long]
+    public async Task Strict_node_is_rebuilt_after_all_other_founders_were_replaced()
+    {
+        await using var cluster = await TestCluster.StartAsync(3, options => options with { StrictAddresses = true });
+        var founders = cluster.Members;
+        await cluster.JoinAsync("n4", Promotion.Auto, Cancellation);
+        await cluster.JoinAsync("n5", Promotion.Auto, Cancellation);
+        await Eventually.HoldsAsync(
+            "both vote",
+            () => cluster.Nodes.All(node => node.Core.Callers.Committed.Configuration.Voters.Count() == 5)
+        );
+        foreach (var id in (string[])["n1", "n2"])
+        {
+            await cluster.ChangeAsync(new MemberChange.Remove(id), Cancellation);
+            await cluster.StopAsync(id);
+        }
+
+        await cluster["n3"].WaitForAppliedAsync((await PutAsync(cluster, Durability.Quorum)).Index, Cancellation);
+        await cluster.StopAsync("n3");
+        await (await NodeStorage.OpenAsync(cluster.FolderOf("n3"), founders, rebuild: true)).DisposeAsync();
+
+        await cluster.StartAsync("n3", members: founders);
+
+        await Eventually.HoldsAsync("n3 is rebuilt", () => cluster["n3"].Status.RebuildReason is null);
+        Assert.Equal(["n3", "n4", "n5"], cluster["n3"].Core.Peers.VoterNames);
     }
 
     [Theory, Long]

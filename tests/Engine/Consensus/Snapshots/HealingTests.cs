@@ -127,7 +127,7 @@ public sealed class HealingTests
         await cluster["n2"].WaitForRevisionAsync(Rows, Cancellation);
     }
 
-    [Theory, InlineData("store/CURRENT", 3), InlineData(Segment, 5000), InlineData("--rebuild", 0)]
+    [Theory, InlineData("store/CURRENT", 3), InlineData(Segment, 5000)]
     public async Task Node_that_gives_up_its_log_keeps_the_committed_members(string what, int offset)
     {
         await using var cluster = await StartAsync();
@@ -136,28 +136,26 @@ public sealed class HealingTests
         await cluster["n2"].WaitForAppliedAsync(changed.Index, Cancellation);
         await cluster.StopAsync("n2");
         var data = cluster.FolderOf("n2");
-        if (offset > 0)
-        {
-            BitRot.Flip(Path.Combine(data, what), offset);
-        }
+        BitRot.Flip(Path.Combine(data, what), offset);
 
-        await using var storage = await NodeStorage.OpenAsync(data, initial, rebuild: offset == 0);
+        await using var storage = await NodeStorage.OpenAsync(data, initial);
 
         Assert.NotNull(storage.RebuildReason);
         Assert.Equal(changed, storage.Newest);
     }
 
     [Fact]
-    public async Task Requested_rebuild_among_the_same_members_may_join_another_history()
+    public async Task Requested_rebuild_is_not_bound_to_the_members_of_its_history()
     {
         await using var cluster = await StartAsync();
-        var changed = await cluster.ChangeAsync(new MemberChange.Alter("n3") { Priority = 5 }, Cancellation);
+        var initial = cluster.Members;
+        var changed = await cluster.ChangeAsync(new MemberChange.Remove("n3"), Cancellation);
         await cluster["n2"].WaitForAppliedAsync(changed.Index, Cancellation);
         await cluster.StopAsync("n2");
 
-        await using var storage = await NodeStorage.OpenAsync(cluster.FolderOf("n2"), cluster.Members, rebuild: true);
+        await using var storage = await NodeStorage.OpenAsync(cluster.FolderOf("n2"), initial, rebuild: true);
 
-        Assert.Equal(ConfigurationAt.Initial(cluster.Members), storage.Newest);
+        Assert.Equal(ConfigurationAt.Initial(initial), storage.Newest);
     }
 
     [Theory, InlineData("store/CURRENT"), InlineData(Segment)]
