@@ -119,6 +119,27 @@ public sealed class CanStopTests : IAsyncDisposable
     }
 
     [Theory, Long]
+    [InlineData("{}")]
+    [InlineData("{'n':3,'partitions':8}")]
+    public async Task Write_that_asked_for_one_copy_is_reported_as_undelivered(string table)
+    {
+        await StartThreeAsync("");
+        await Leader.DoAsync($"PUT /v1/tables/notes {{'leaderless':{table}}}");
+        await Leader.DoAsync("PUT /v1/tables/notes/rows/a?w=all {}");
+        await Leader.DoAsync(Redundant);
+        await _nodes[2].StopAsync();
+        await Leader.DoAsync("PUT /v1/tables/notes/rows/b {}");
+        await Leader.UntilAsync("GET /v1/cluster", view => !IsUndelivered(view));
+        await _nodes[1].StopAsync();
+
+        await Leader.DoAsync("PUT /v1/tables/notes/rows/c?w=1 {}");
+
+        await Leader.UntilAsync("GET /v1/cluster", IsUndelivered);
+
+        static bool IsUndelivered(Answer view) => view.Json.GetProperty("copy").GetProperty("undelivered").GetBoolean();
+    }
+
+    [Theory, Long]
     [InlineData("c")]
     [InlineData("a")]
     public async Task Spare_in_the_dead_voters_zone_replaces_it(string startedIn)

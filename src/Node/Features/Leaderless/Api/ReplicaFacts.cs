@@ -38,22 +38,33 @@ internal static class ReplicaFacts
         );
 
     /// <summary>
-    /// Whether this node may have the only copy of a write, which it has yet to send. Other writes are on a majority.
+    /// Whether this node may have a write that a majority of its replicas still lacks. Any request may ask for
+    /// <c>w=1</c> or a sloppy quorum, so the tables' definitions don't matter.
     /// </summary>
     public static bool HasUndeliveredRows(LeaderlessNode node)
     {
-        var weak = node.Tables.Leaderless.Where(table => new RowOptions().FewestCopiesIn(table) == 1).ToList();
-        var receivers = weak.SelectMany(table =>
-            Partitions.IsPlaced(table)
-                ? node.Services.Layouts.OwnersOf(table.Created).Select(disk => disk.Node)
-                : node.Services.Gossip.Membership.Others
-        );
-        var hints = node.PendingHints;
-        return receivers.Any(receiver => hints.GetValueOrDefault(receiver) > 0)
-            || (
-                node.HintedRows.RemainingPartitions > 0
-                && weak.Exists(table => new RowOptions().WithDefaultsOf(table).Sloppy == true)
+        var (hints, members) = (node.PendingHints, node.Services.Gossip.Membership);
+        var hasVoterRows =
+            node.Tables.FullyReplicated.Count > 0
+            && (
+                members.LocalIndex >= 0
+                    ? LacksMajority(members.Nodes, MayLackRows)
+                    : node.LearnerDelivery.IsPending(members) || LacksMajority(members.Nodes, HasHints)
             );
+        return hasVoterRows
+            || ShardedTables(node)
+                .SelectMany(table => table.Groups)
+                .Any(group => LacksMajority([.. group.Owners.Select(owner => owner.Node)], MayLackRows))
+            || (node.Tables.Placed.Count > 0 && node.HintedRows.MayHaveRows);
+
+        bool HasHints(string replica) => hints.GetValueOrDefault(replica) > 0;
+
+        // Hints are only in memory, so after a start or an overflow a comparison must find their rows.
+        bool MayLackRows(string replica) =>
+            replica != node.Services.Options.Node && (HasHints(replica) || node.OwesComparisonTo(replica));
+
+        static bool LacksMajority(IReadOnlyList<string> replicas, Func<string, bool> mayLack) =>
+            replicas.Count > 0 && 2 * replicas.Count(mayLack) >= replicas.Count;
     }
 
     private static PartitionGroup[] GroupsOf(TableLayout layout) =>

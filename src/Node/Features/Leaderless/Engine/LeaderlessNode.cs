@@ -71,7 +71,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         _antiEntropy = new AntiEntropy(_services, logger);
         _handOff = new HintedHandoff(_services, _antiEntropy.RequestComparison);
         var transition = new VoteTransition(_services, _antiEntropy);
-        var delivery = new LearnerDelivery(_services);
+        var delivery = LearnerDelivery = new LearnerDelivery(_services);
         _jobs = new PartitionJobs(_services);
         _server = new ReplicaServer(_services, _antiEntropy, transition, delivery, _jobs, () => _maintenance!.Wake());
         var disks = new DiskMonitor(_services, _server);
@@ -123,6 +123,8 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
 
     /// <summary>Sends rows of partitions that this node does not own to their owners.</summary>
     public HintedRowDelivery HintedRows { get; }
+
+    public LearnerDelivery LearnerDelivery { get; }
 
     public TombstoneSweep Sweep { get; }
 
@@ -210,6 +212,9 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
 
     /// <summary>For each node, how many rows it has missed that this node has yet to send it.</summary>
     public IReadOnlyDictionary<string, int> PendingHints => _handOff.Waiting;
+
+    /// <inheritdoc cref="AntiEntropy.OwesComparisonTo"/>
+    public bool OwesComparisonTo(string node) => _antiEntropy.OwesComparisonTo(node);
 
     /// <summary>Serves a frame of requests from another replica, and returns the frame of the responses.</summary>
     public ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>

@@ -42,9 +42,13 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// <summary>The inputs of the last pass, if it left no hinted rows; otherwise null.</summary>
     private (JobInputs, long WriteCount)? _inputsWhenEmpty;
     private volatile int _remainingPartitions;
+    private volatile bool _hasFinishedPass;
 
     /// <summary>How many partitions still had hinted rows after the last pass.</summary>
     public int RemainingPartitions => _remainingPartitions;
+
+    /// <summary>Whether the last pass has left hinted rows, or none has finished since the start.</summary>
+    public bool MayHaveRows => !_hasFinishedPass || _remainingPartitions > 0;
 
     /// <summary>Whether a pass may find hinted rows. It must not be read while one is running.</summary>
     public bool IsDue => Inputs != _inputsWhenEmpty;
@@ -76,6 +80,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         }
 
         _remainingPartitions = remaining;
+        _hasFinishedPass = true;
         _inputsWhenEmpty = areAllEmpty ? inputs : null;
         foreach (var gone in _tables.Keys.Where(services.Tables.IsGone).ToList())
         {

@@ -25,6 +25,9 @@ internal sealed partial class AntiEntropy
     /// <summary>For each node, the timestamp of the last <see cref="RequestComparison"/>.</summary>
     private readonly ConcurrentDictionary<string, long> _requestedAt = new(StringComparer.Ordinal);
 
+    /// <summary>For each node, the last of those requests that a complete walk has served; 0 for the start.</summary>
+    private readonly ConcurrentDictionary<string, long> _servedRequest = new(StringComparer.Ordinal);
+
     /// <summary>For each node, the period in which no table needs a comparison with it.</summary>
     private readonly ConcurrentDictionary<string, IdlePeriod> _idle = new(StringComparer.Ordinal);
 
@@ -32,6 +35,10 @@ internal sealed partial class AntiEntropy
     private long _invalidations;
 
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
+
+    /// <summary>Whether a node may lack rows whose hints this one has lost, in a restart or an overflow.</summary>
+    public bool OwesComparisonTo(string node) =>
+        !_servedRequest.TryGetValue(node, out var served) || served != _requestedAt.GetValueOrDefault(node);
 
     /// <summary>Tells <c>ReplicaMaintenance</c> whether to start <see cref="CompareDueAsync"/>, cheaply.</summary>
     public bool MayBeDue(string node, bool includeVoterTables) =>
@@ -58,6 +65,14 @@ internal sealed partial class AntiEntropy
         }
 
         _idle[node] = idle;
+        var hasRejectedRows = _comparisons
+            .Where(table => table.Key.Node == node)
+            .SelectMany(table => table.Value.Finished)
+            .Any(finished => finished.Value.Result.IsOneWay);
+        if (!hasRejectedRows)
+        {
+            _servedRequest[node] = inputs.RequestedAt;
+        }
     }
 
     /// <summary>Ends all idle periods, because a comparison was recorded or discarded outside the schedule.</summary>
