@@ -26,22 +26,32 @@ internal static partial class ProtectionChecks
 
         // Without TLS, the option reader accepts only an http URL. So one that is given asks for plain HTTP.
         var asksForHttp = options.SpecifiedValues.Any(static option => option.Name is "http" or "members");
-        var dropped = string.Join(" and ", folder.Identity.LastStart!.DroppedBy(LastStart.Of(options), asksForHttp));
+        var (last, next) = (folder.Identity.LastStart!, LastStart.Of(options));
+        var dropped = string.Join(" and ", last.DroppedBy(next, asksForHttp));
         if (dropped.Length == 0)
         {
             return null;
         }
 
-        if (options.Insecure || IsLocalTestCopy(options, folder.Identity))
+        // An --insecure that was there before asks for nothing. A backup does not say, and the image always sets it.
+        var standing = last.Restored ? InsecureSource.Environment : last.InsecureFrom;
+        var isAsked = next.InsecureFrom > standing;
+        if (isAsked || IsLocalTestCopy(options, folder.Identity))
         {
-            LogDropped(log, options.Node, dropped, options.Insecure ? "--insecure" : "its loopback addresses");
+            LogDropped(log, options.Node, dropped, isAsked ? "--insecure" : "its loopback addresses");
             return null;
         }
 
+        var remedy =
+            standing == InsecureSource.CommandLine
+                ? "the node needs --insecure anew, because it had that option already: start it once with the "
+                    + "protection, and with RAFT_INSECURE=true in place of --insecure. Then repeat this start, with "
+                    + "--insecure on the command line"
+                : "start the node with --insecure on its command line";
         return new StartFault(
             ExitCode.Usage,
             $"the data in {folder.Path} was protected by {dropped}, which this start lacks: add what is missing. To "
-                + "turn that protection off, start the node with --insecure"
+                + $"turn that protection off, {remedy}"
         );
     }
 

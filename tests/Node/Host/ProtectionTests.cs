@@ -31,6 +31,7 @@ public sealed class ProtectionTests : IDisposable
         CertificateFiles.MakeAuthority(_folder.Path, TimeSpan.FromDays(30), DateTimeOffset.UtcNow);
         CertificateFiles.MakeNode(_folder.Path, "n1", ["127.0.0.1"], TimeSpan.FromDays(30), DateTimeOffset.UtcNow);
         File.WriteAllText(_folder.Sub("token"), Token);
+        File.WriteAllText(_folder.Sub("insecure.json"), """{"insecure":true}""");
     }
 
     private string Data => _folder.Sub("n1's data");
@@ -44,6 +45,13 @@ public sealed class ProtectionTests : IDisposable
     [InlineData("https tls clients", "https tls", ExitCode.Usage)]
     [InlineData("http tokens", "http", ExitCode.Usage)]
     [InlineData("http tokens", "http insecure", ExitCode.Ok)]
+    [InlineData("http tokens", "http standing", ExitCode.Ok)]
+    [InlineData("http tokens insecure", "http insecure", ExitCode.Usage)]
+    [InlineData("http tokens standing", "http standing", ExitCode.Usage)]
+    [InlineData("http tokens standing insecure", "http standing", ExitCode.Usage)]
+    [InlineData("http tokens standing", "http standing insecure", ExitCode.Ok)]
+    [InlineData("https tls tokens standing", "tokens standing", ExitCode.Usage)]
+    [InlineData("http standing", "http standing", ExitCode.Ok)]
     [InlineData("https tls tokens", "tls tokens", ExitCode.Ok)]
     [InlineData("https tls tokens", "http tokens", ExitCode.Ok)]
     [InlineData("http tls optional tokens", "tokens", ExitCode.Ok)]
@@ -70,6 +78,7 @@ public sealed class ProtectionTests : IDisposable
 
     [Theory, Long]
     [InlineData("http tokens", true, "http", ExitCode.Usage)]
+    [InlineData("http tokens insecure", true, "http insecure", ExitCode.Usage)]
     [InlineData("http tokens", true, "http tokens", ExitCode.Ok)]
     [InlineData("https tls tokens", false, "", ExitCode.Usage)]
     [InlineData("remote-https tls tokens", false, "tls", ExitCode.Usage)]
@@ -131,6 +140,7 @@ public sealed class ProtectionTests : IDisposable
     [Theory, Long]
     [InlineData("http", ExitCode.Ok)]
     [InlineData("remote-https tls clients", ExitCode.Usage)]
+    [InlineData("remote-http standing", ExitCode.Usage)]
     public async Task Restored_copy_starts_without_its_tokens_only_on_loopback(string options, int code)
     {
         _ = await RestoreAsync("http tokens", "127.0.0.1");
@@ -234,6 +244,7 @@ public sealed class ProtectionTests : IDisposable
             "optional" => ["--tls-optional"],
             "clients" => ["--tls-client-ca", _folder.Sub("ca.crt"), "--tls-client-required"],
             "tokens" => ["--admin-token-file", _folder.Sub("token")],
+            "standing" => ["--config", _folder.Sub("insecure.json")],
             "profile" => ["--profile", "production"],
             _ => [$"--{word}"],
         };

@@ -129,6 +129,10 @@ spec:
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+          {{- /* A node whose data had tokens starts without them only if its command line asks for that. */}}
+          {{- if not .Values.auth.enabled }}
+          args: [--insecure]
+          {{- end }}
           {{- include "raftcluster.serving" . | nindent 10 }}
           {{- with .Values.resources }}
           resources: {{- toYaml . | nindent 12 }}

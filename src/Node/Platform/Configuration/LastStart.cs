@@ -3,6 +3,20 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
+/// <summary>Where a start has <c>--insecure</c> from, in rising precedence.</summary>
+[JsonConverter(typeof(JsonStringEnumConverter<InsecureSource>))]
+public enum InsecureSource
+{
+    /// <summary>It is off.</summary>
+    None,
+
+    /// <summary>A variable or the configuration file.</summary>
+    Environment,
+
+    /// <summary>The command line.</summary>
+    CommandLine,
+}
+
 /// <summary>
 /// The options that protected a data directory when a node last started on it. The next start is checked against them,
 /// and the offline tools print them. A path is null if its option was not set, and <see cref="UnknownPath"/> if it was
@@ -52,6 +66,10 @@ public sealed record LastStart
     [JsonIgnore(Condition = IfUnset)]
     public bool Insecure { get; init; }
 
+    /// <summary>Where this start had <c>--insecure</c> from, whether it needed it or not.</summary>
+    [JsonIgnore(Condition = IfUnset)]
+    public InsecureSource InsecureFrom { get; init; }
+
     /// <summary>Whether this is the record of a backup's node, and no node has started on the restored data.</summary>
     [JsonIgnore(Condition = IfUnset)]
     public bool Restored { get; init; }
@@ -79,6 +97,12 @@ public sealed record LastStart
             Listen = options.Listen?.ToString(),
             Production = options.IsProduction,
             Insecure = options.Insecure,
+            InsecureFrom = options switch
+            {
+                { Insecure: false } => InsecureSource.None,
+                { Specified.InsecureOnCommandLine: true } => InsecureSource.CommandLine,
+                _ => InsecureSource.Environment,
+            },
         };
 
     /// <summary>What a node's URL alone shows: whether it has TLS.</summary>

@@ -21,6 +21,9 @@ public enum LogFormat : byte
 public sealed record SpecifiedOptions(bool Cluster, bool ClusterId, bool Http, bool Peer)
 {
     public static SpecifiedOptions All { get; } = new(Cluster: true, ClusterId: true, Http: true, Peer: true);
+
+    /// <summary>Whether <c>--insecure</c> is on the command line, rather than in the environment or a file.</summary>
+    public bool InsecureOnCommandLine { get; init; }
 }
 
 /// <summary>

@@ -93,7 +93,10 @@ public sealed partial class OptionReader
                 ClusterId: IsSpecified("cluster-id"),
                 Http: IsSpecified("http"),
                 Peer: IsSpecified("peer")
-            ),
+            )
+            {
+                InsecureOnCommandLine = _specified["insecure"] is { Source: "--insecure" },
+            },
             SpecifiedAddresses = IsSpecified("members") ? members : [],
             SpecifiedMembers =
                 IsSpecified("members") && !members.IsEmpty ? [.. members.Select(member => member.Id)] : null,
