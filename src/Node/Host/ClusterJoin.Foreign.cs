@@ -32,7 +32,7 @@ internal static partial class ClusterJoin
     /// <c>--members</c> it would otherwise derive the old cluster's id, and wait for that cluster forever.
     /// </summary>
     /// <returns>The URL through which it can be joined; null if there is none.</returns>
-    public static async Task<Uri?> FindSuccessorAsync(NodeOptions options, DataFolder folder)
+    public static async Task<Uri?> FindSuccessorAsync(NodeOptions options, DataFolder folder, CancellationToken stop)
     {
         var mayJoin = folder.IsNew ? options.Join.IsEmpty : IsUnused(options, folder);
         var urls = options.Join.Union(options.Members.Select(member => member.Url)).Except([options.Http]).ToList();
@@ -43,7 +43,7 @@ internal static partial class ClusterJoin
 
         // Every first start of a cluster comes here, so it does not wait for a leader.
         using var client = new MembersClient(options.Security, known: static () => []);
-        var replies = await Task.WhenAll(urls.Select(url => AskAsync(client, url, CancellationToken.None, "0ms")));
+        var replies = await Task.WhenAll(urls.Select(url => AskAsync(client, url, stop, "0ms")));
         return urls.Where((url, at) => replies[at] is MembersReply.Done done && IsSuccessor(url, done.Members))
             .FirstOrDefault();
 
@@ -55,6 +55,26 @@ internal static partial class ClusterJoin
                 options.Join.Contains(url)
                 || options.Members.Any(listed => listed.Url == url && found.Members.Any(one => one.Id == listed.Id))
             );
+    }
+
+    /// <summary>Repeats <see cref="FindSuccessorAsync"/> while a running node waits for a first start.</summary>
+    public static async Task WatchForSuccessorAsync(
+        NodeOptions options,
+        DataFolder folder,
+        Action found,
+        TimeProvider time,
+        CancellationToken stop
+    )
+    {
+        do
+        {
+            await Task.Delay(_maxPause, time, stop);
+            if (await FindSuccessorAsync(options, folder, stop) is not null)
+            {
+                found();
+                return;
+            }
+        } while (IsUnused(options, folder));
     }
 
     /// <summary>Whether the node has only waited for a first start on its folder, which so has no entry.</summary>

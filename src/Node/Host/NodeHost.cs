@@ -49,6 +49,11 @@ internal sealed partial class NodeHost(
 
     private static readonly TimeSpan _stopStepTimeout = TimeSpan.FromSeconds(5);
 
+    private readonly TaskCompletionSource _startsAgain = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Ends the run with <see cref="NodeProcess.StartAgain"/>.</summary>
+    public void StartAgain() => _startsAgain.TrySetResult();
+
     /// <summary>Opens the log and the rows, and runs the node on them until it is told to stop.</summary>
     /// <returns>Why it could not start or continue; null after a clean stop.</returns>
     public async Task<StartFault?> RunAsync()
@@ -291,7 +296,7 @@ internal sealed partial class NodeHost(
             await (backupScheduler?.StopAsync() ?? Task.CompletedTask);
             folder.WasLeftOpen = folder.WasLeftOpen && storage.LacksEarlierWrites();
             return removed is not null ? new(ExitCode.Removed, removed)
-                : startsAgain ? NodeProcess.FileIsBack
+                : startsAgain ? NodeProcess.StartAgain
                 : null;
         }
         catch (Exception bindError) when (IsBindError(bindError))
@@ -306,7 +311,7 @@ internal sealed partial class NodeHost(
     /// <returns>The message for the removal; null if the node must stop or start again first.</returns>
     private async Task<string?> WaitForRemovalAsync(ConsensusNode consensus, FileWatch files)
     {
-        await Task.WhenAny(stop.Requested, consensus.Removed, files.FileIsBack);
+        await Task.WhenAny(stop.Requested, consensus.Removed, files.FileIsBack, _startsAgain.Task);
         return consensus.Removed.IsCompletedSuccessfully ? await consensus.Removed : null;
     }
 

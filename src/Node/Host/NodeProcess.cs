@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Host;
 internal static partial class NodeProcess
 {
     /// <summary>Ends a run after which the node opens its files again. No process exits with this code.</summary>
-    public static StartFault FileIsBack { get; } = new(Code: -1, Message: "");
+    public static StartFault StartAgain { get; } = new(Code: -1, Message: "");
 
     /// <summary>Runs a node until it is told to stop.</summary>
     /// <returns>One of <see cref="ExitCode"/>.</returns>
@@ -56,7 +56,7 @@ internal static partial class NodeProcess
         using var defaults = options.Replica ? new ReplicaDefaults(options) : null;
         options = defaults?.Options ?? options;
         var code = await RunOnceAsync(options, wasRemoved: false, stop, watchTasks, time);
-        while (code == FileIsBack.Code || (options.Replica && code == ExitCode.Removed))
+        while (code == StartAgain.Code || (options.Replica && code == ExitCode.Removed))
         {
             code = await RunOnceAsync(options with { Rebuild = false }, options.Replica, stop, watchTasks, time);
         }
@@ -118,7 +118,7 @@ internal static partial class NodeProcess
                 var wasStoppedWhileJoining = folder.IsNew || (wasRemoved && stop.Token.IsCancellationRequested);
                 if (fault is null && !wasStoppedWhileJoining)
                 {
-                    fault = await new NodeHost(
+                    var host = new NodeHost(
                         WithIdentity(options, folder.Identity) with
                         {
                             Data = folder.Pinned.Path,
@@ -131,7 +131,8 @@ internal static partial class NodeProcess
                         logging,
                         log,
                         time
-                    ).RunAsync();
+                    );
+                    fault = await RunHostAsync(host, options, folder, time);
                 }
             }
         }
@@ -142,7 +143,7 @@ internal static partial class NodeProcess
             return fault.Code;
         }
 
-        if (fault == FileIsBack)
+        if (fault == StartAgain)
         {
             return fault.Code;
         }
@@ -155,6 +156,33 @@ internal static partial class NodeProcess
 
         LogStopped(log, options.Node);
         return ExitCode.Ok;
+    }
+
+    /// <summary>Runs a host, and has it start again if the cluster that it waits for is recovered meanwhile.</summary>
+    /// <param name="options">The options as they were specified, with which the next start finds that cluster.</param>
+    private static async Task<StartFault?> RunHostAsync(
+        NodeHost host,
+        NodeOptions options,
+        DataFolder folder,
+        TimeProvider time
+    )
+    {
+        using var ended = new CancellationTokenSource();
+        var watching = BackgroundTasks.RunAsync(
+            "search for a recovered cluster",
+            OnFailure.Restart,
+            token => ClusterJoin.WatchForSuccessorAsync(options, folder, host.StartAgain, time, token),
+            ended.Token
+        );
+        try
+        {
+            return await host.RunAsync();
+        }
+        finally
+        {
+            await ended.CancelAsync();
+            await watching;
+        }
     }
 
     /// <summary>
@@ -185,7 +213,7 @@ internal static partial class NodeProcess
             }
         }
 
-        if (await ClusterJoin.FindSuccessorAsync(options, folder) is { } successor)
+        if (await ClusterJoin.FindSuccessorAsync(options, folder, CancellationToken.None) is { } successor)
         {
             folder.Disclaim();
             options = options with { Join = [successor], Members = [] };

@@ -154,6 +154,17 @@ public sealed class RecoveredClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Empty_node_that_is_waiting_joins_a_cluster_recovered_later()
+    {
+        await LostClusterAsync();
+        await Start(2, Members).DoAsync("GET /livez");
+
+        await Start(1).DoAsync("GET /v1/kv/a");
+
+        Assert.Equal("kept", (await _nodes[2].DoAsync("GET /v1/kv/a")).Text);
+    }
+
+    [Fact]
     public async Task Old_member_does_not_start_beside_the_recovered_cluster()
     {
         await LostClusterAsync();
