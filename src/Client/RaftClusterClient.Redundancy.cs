@@ -8,17 +8,17 @@ public partial class RaftClusterClient
 {
     /// <summary>Asks one node which members may be stopped now, without retries.</summary>
     /// <param name="endpoint">The node.</param>
-    /// <param name="patience">The timeout. The node itself waits up to two seconds for the other members.</param>
+    /// <param name="timeout">How long to wait. The node itself waits up to two seconds for the other members.</param>
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>Null if the node is older than 0.8.0.</returns>
     public async Task<RedundancyInfo?> GetRedundancyAsync(
         Uri endpoint,
-        TimeSpan patience,
+        TimeSpan timeout,
         CancellationToken cancellation = default
     )
     {
         ArgumentNullException.ThrowIfNull(endpoint);
-        var call = new Call(HttpMethod.Get, "/v1/cluster/redundancy") { Timeout = patience };
+        var call = new Call(HttpMethod.Get, "/v1/cluster/redundancy") { Timeout = timeout };
         var response = await _dispatcher.SendOnceAsync(call, endpoint, cancellation);
         return response.Status switch
         {

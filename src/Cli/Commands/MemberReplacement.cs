@@ -45,13 +45,13 @@ internal sealed class MemberReplacement(CommandContext context, RaftClusterClien
     private Failure DescribeHalfDone(Failure removal, string replacement)
     {
         var state = removal.Outcome == Outcome.Unknown ? "may still be" : "is still";
-        var reason = removal.Message.Replace("; nothing was done", "", StringComparison.Ordinal);
+        var hint =
+            $"Repeat the command to finish the replacement. 'raftctl member remove {oldMember}' does that too, and "
+            + "says what it waits for.";
         return removal with
         {
-            Message = $"{replacement} is a voter now, but {oldMember} {state} a member: {reason}",
-            Hint = IsDead
-                ? "Repeat the command to finish the replacement."
-                : $"Repeat the command to finish the replacement. If {oldMember} is permanently lost, add --dead.",
+            Message = $"{replacement} is a voter now, but {oldMember} {state} a member ({removal.Code})",
+            Hint = IsDead ? hint : $"{hint} If {oldMember} is permanently lost, add --dead.",
         };
     }
 

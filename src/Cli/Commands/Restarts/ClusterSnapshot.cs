@@ -44,8 +44,8 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
     /// <summary>The read replicas, which are not among the members here. Nothing depends on them.</summary>
     internal ImmutableArray<string> Replicas { get; private init; } = [];
 
-    /// <summary>Empty until <see cref="WithRedundancyAsync"/> has fetched them.</summary>
-    private IReadOnlyList<RedundancyIssue> Problems { get; init; } = [];
+    /// <summary>Why a member must not be stopped. It is empty until <see cref="WithRedundancyAsync"/>.</summary>
+    private Func<string, IEnumerable<RedundancyIssue?>> Objections { get; init; } = static _ => [];
 
     private int Voters => Members.Count(member => member.IsVoter);
 
@@ -66,14 +66,18 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
 
     internal MemberSnapshot? Find(string id) => Members.FirstOrDefault(member => member.Id == id);
 
-    /// <summary>Adds what the nodes say of the cluster's redundancy.</summary>
-    internal async Task<ClusterSnapshot> WithRedundancyAsync(CommandContext context, RaftClusterClient client) =>
-        this with
+    /// <summary>Adds the nodes' answer for each member, which <c>node can-stop</c> shows too.</summary>
+    internal async Task<ClusterSnapshot> WithRedundancyAsync(CommandContext context, RaftClusterClient client)
+    {
+        var info = await RedundancyQuery.AskAsync(context, client, Members.Select(member => member.Node.View));
+        IEnumerable<RedundancyIssue?> problems =
+            info?.Problems ?? await RedundancyQuery.ReadPlacementsAsync(context, client, Members[0].Leader);
+        return this with
         {
-            Problems =
-                (await RedundancyQuery.AskAsync(context, client, Members.Select(member => member.Node.View)))?.Problems
-                ?? await RedundancyQuery.ReadPlacementsAsync(context, client, Members[0].Leader),
+            Objections = id =>
+                info?.Members.FirstOrDefault(member => member.Id == id) is { } answer ? [answer.Reason] : problems,
         };
+    }
 
     /// <summary>Why a node must not be restarted now; null when it may be.</summary>
     internal string? WhyNotRestartable(string id)
@@ -95,10 +99,8 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
     /// their tokens or certificates they may be unable to query each other.
     /// </summary>
     internal string? UnfinishedRepair(string id) =>
-        Problems
-            .FirstOrDefault(problem =>
-                problem.Node != id && problem.Code is "repairing" or "replacing" or "replica-incomplete" or "unknown"
-            )
+        Objections(id)
+            .FirstOrDefault(why => why?.Code is "repairing" or "replacing" or "replica-incomplete" or "unknown")
             ?.Detail;
 
     /// <summary>Why the other members can't do without a node, by direct examination; null if they can.</summary>
