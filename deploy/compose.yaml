@@ -9,9 +9,7 @@ name: raftcluster
 
 x-node: &node
   image: raftcluster-node:local
-  build:
-    context: ..
-    dockerfile: deploy/node.dockerfile
+  pull_policy: never
   restart: unless-stopped
   stop_grace_period: 30s
 
@@ -20,6 +18,10 @@ x-members: &members n1=http://n1:8001/n1:7001,n2=http://n2:8001/n2:7001,n3=http:
 services:
   n1:
     <<: *node
+    # Only one service builds the image, because parallel builds of one tag can fail.
+    build:
+      context: ..
+      dockerfile: deploy/node.dockerfile
     environment: { RAFT_NODE: n1, RAFT_MEMBERS: *members }
     ports: ['127.0.0.1:8001:8001']
     volumes: ['n1:/data']

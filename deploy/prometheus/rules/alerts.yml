@@ -34,6 +34,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not respond'
           runbook: docs/runbooks/RaftClusterNodeDown.md
+      - alert: RaftClusterTargetsMissing
+        expr: 'count by (job) (last_over_time(raftcluster_is_replica[1d]) == 0) unless on (job) up'
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Prometheus no longer finds any node of {{ $labels.job }}'
+          runbook: docs/runbooks/RaftClusterTargetsMissing.md
       - alert: RaftClusterQuorumAtRisk
         expr: 'raftcluster_voters > 2 and raftcluster_voters_in_contact - floor(raftcluster_voters / 2) - 1 < 1'
         for: 1m

@@ -132,6 +132,36 @@ tests:
       - eval_time: 30m
         alertname: RaftClusterNodeDown
         exp_alerts: []
+  - name: RaftClusterTargetsMissing fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_is_replica{job="raftcluster",instance="n1:8001"}'
+        values: '0x5 stale'
+      - series: 'up{job="raftcluster",instance="n1:8001"}'
+        values: '1x5 stale'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterTargetsMissing
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: 'raftcluster'
+            exp_annotations:
+              summary: 'Prometheus no longer finds any node of raftcluster'
+              runbook: docs/runbooks/RaftClusterTargetsMissing.md
+  - name: RaftClusterTargetsMissing stays quiet
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_is_replica{job="raftcluster",instance="n1:8001"}'
+        values: '0x5 stale'
+      - series: 'up{job="raftcluster",instance="n2:8001"}'
+        values: '0x200'
+      - series: 'raftcluster_is_replica{job="raftcluster-read",instance="r1:8001"}'
+        values: '1x5 stale'
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: RaftClusterTargetsMissing
+        exp_alerts: []
   - name: RaftClusterQuorumAtRisk fires
     interval: 1m
     input_series:

@@ -18,6 +18,11 @@ public sealed class DashboardTests
         var panels = json.GetProperty("panels").EnumerateArray().ToList();
 
         Assert.Equal(Path.GetFileNameWithoutExtension(name), json.GetProperty("uid").GetString());
+        Assert.Equal(
+            "datasource",
+            json.GetProperty("templating").GetProperty("list")[0].GetProperty("name").GetString()
+        );
+        Assert.DoesNotContain("raftcluster-prometheus", json.GetRawText(), StringComparison.Ordinal);
         Assert.Distinct(panels.Select(panel => panel.GetProperty("id").GetInt32()));
         var places = panels.SelectMany(panel =>
         {
@@ -31,7 +36,7 @@ public sealed class DashboardTests
             panels.Where(panel => panel.GetProperty("type").GetString() != "row"),
             panel =>
             {
-                Assert.Equal("raftcluster-prometheus", panel.GetProperty("datasource").GetProperty("uid").GetString());
+                Assert.Equal("${datasource}", panel.GetProperty("datasource").GetProperty("uid").GetString());
                 Assert.NotEmpty(panel.GetProperty("targets").EnumerateArray());
                 Assert.NotEmpty(
                     panel.GetProperty("fieldConfig").GetProperty("defaults").GetProperty("unit").GetString()!

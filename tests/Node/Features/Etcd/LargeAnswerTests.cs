@@ -84,8 +84,34 @@ public sealed class LargeAnswerTests : IAsyncLifetime
             await _client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", Delete("a", "b"));
         }
 
-        Assert.Equal((5, EtcdStatus.Ok), (parts, await stream.EndAsync()));
+        Assert.Equal((4, EtcdStatus.Ok), (parts, await stream.EndAsync()));
         Assert.True(whole.Equals(merged));
+    }
+
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(0, true)]
+    [InlineData(1, false)]
+    [InlineData(3, true)]
+    [InlineData(6, false)]
+    public async Task RangeStream_ends_with_the_chunk_of_its_last_key(int limit, bool isDescending)
+    {
+        var order = isDescending ? RangeRequest.Types.SortOrder.Descend : RangeRequest.Types.SortOrder.Ascend;
+        await using var stream = await _client.OpenAsync("KV/RangeStream");
+        await stream.SendAsync(new RangeRequest(Range("a", "b")) { Limit = limit, SortOrder = order });
+        stream.EndSending();
+
+        var keys = new List<string>();
+        RangeResponse chunk;
+        do
+        {
+            chunk = (await stream.ReadAsync<RangeStreamResponse>()).RangeResponse;
+            keys.Add(Assert.Single(chunk.Kvs).Key.ToStringUtf8());
+        } while (chunk.Header is null);
+
+        var all = Enumerable.Range(0, 6).Select(at => $"a{(isDescending ? 5 - at : at)}");
+        Assert.Equal(all.Take(limit == 0 ? 6 : limit), keys);
+        Assert.Equal((6, limit is 1 or 3), (chunk.Count, chunk.More));
     }
 
     [Fact]

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 
 /// <summary>
 /// Reads a range in key order, one chunk at a time, so that a long response need not be in memory at once. The last
-/// chunk has the count.
+/// chunk has the count. As in etcd, it also has the last key: Kubernetes rejects "more" in a chunk without keys.
 /// </summary>
 internal sealed class RangeChunkReader : IDisposable
 {
@@ -20,8 +20,8 @@ internal sealed class RangeChunkReader : IDisposable
 
     private readonly IRowReader _rows;
     private readonly RangeRequest _request;
-    private readonly KeyRange _keys;
     private readonly long _revision;
+    private KeyRange _keys;
     private IEnumerator<Row> _iterator;
 
     // How many rows were read, and how many of them were returned. etcd's count ignores the filters and the limit.
@@ -35,8 +35,7 @@ internal sealed class RangeChunkReader : IDisposable
         _request = request;
         _keys = KeyRanges.Of(request.Key, request.RangeEnd);
         _revision = RangeResponses.RevisionOf(rows, request);
-        _iterator = rows.List(TableNames.KeyValue, _keys, _revision, RangeResponses.IsDescending(request))
-            .GetEnumerator();
+        _iterator = List();
     }
 
     public bool IsDone { get; private set; }
@@ -60,6 +59,12 @@ internal sealed class RangeChunkReader : IDisposable
                     break;
                 }
 
+                if (bytes >= maxBytes)
+                {
+                    UnreadCurrent();
+                    return null;
+                }
+
                 var row = RangeResponses.ToKeyValue(_iterator.Current, _request.KeysOnly);
                 if (call.Budget.Charge(ResponseMeter.SizeOf(row)) is { } rejection)
                 {
@@ -72,10 +77,6 @@ internal sealed class RangeChunkReader : IDisposable
                 chunk.Kvs.Add(row);
                 _returned++;
                 bytes += ResponseMeter.SizeOf(row);
-                if (bytes >= maxBytes)
-                {
-                    return null;
-                }
             }
 
             if (pace.ShouldYield)
@@ -93,6 +94,27 @@ internal sealed class RangeChunkReader : IDisposable
     }
 
     public void Dispose() => _iterator.Dispose();
+
+    private IEnumerator<Row> List() =>
+        _rows.List(TableNames.KeyValue, _keys, _revision, RangeResponses.IsDescending(_request)).GetEnumerator();
+
+    /// <summary>Lets the next chunk read the current row again, because no budget covers it meanwhile.</summary>
+    private void UnreadCurrent()
+    {
+        var key = _iterator.Current.Key;
+        _keys = RangeResponses.IsDescending(_request)
+            ? _keys with
+            {
+                End = (byte[])[.. key.Span, 0],
+            }
+            : _keys with
+            {
+                Start = key.ToArray(),
+            };
+        _seen--;
+        _iterator.Dispose();
+        _iterator = List();
+    }
 
     /// <summary>
     /// The keys behind the last row that was read. Counting all keys would skip the tombstones before the first row a
