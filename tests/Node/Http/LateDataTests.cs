@@ -65,6 +65,36 @@ public sealed class LateDataTests
         Assert.Equal("value", (await node.GetAsync("/v1/kv/a")).Text);
     }
 
+    [Fact, Long]
+    public async Task Invalid_upload_is_released_while_a_late_body_is_awaited()
+    {
+        await using var node = await TestNode.LeaderAsync(time: TimeProvider.System);
+        var pool = node.Services.Budgets.UnreadInput;
+        using var client = new TcpClient();
+        await client.ConnectAsync(IPAddress.Loopback, node.Self.Url.Port, Stop);
+        var wire = client.GetStream();
+        await wire.WriteAsync("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray(), Stop);
+        await SendAsync(wire, Settings, flags: 0, stream: 0, []);
+        await SendAsync(wire, Headers, EndOfHeaders, stream: 1, _put);
+
+        // Each round takes at least three heartbeats, so the body of the put is more than Kestrel's 5 s late.
+        foreach (var stream in (byte[])[3, 5, 7])
+        {
+            await SendAsync(wire, Headers, EndOfHeaders, stream, [0x83, 0x04, 4, .. "/%00"u8, .. _schemeAndHost]);
+            for (var part = 0; part < 3; part++)
+            {
+                await SendAsync(wire, Data, part == 2 ? EndOfStream : (byte)0, stream, new byte[16_000]);
+            }
+
+            await Eventually.HoldsAsync("the upload is charged", () => pool.Used > 0);
+            await Eventually.HoldsAsync("the upload is released", () => pool.Used == 0);
+        }
+
+        await SendAsync(wire, Data, EndOfStream, stream: 1, [.. "value"u8]);
+        await ReadUntilAsync(wire, Headers, stream: 1);
+        Assert.Equal("value", (await node.GetAsync("/v1/kv/a")).Text);
+    }
+
     [Fact]
     public void One_read_inspects_only_the_frames_that_the_server_takes()
     {

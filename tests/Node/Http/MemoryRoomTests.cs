@@ -109,13 +109,15 @@ public sealed class MemoryRoomTests
         await Eventually.HoldsAsync("the room is back", () => room.Used == 0);
     }
 
-    [Fact]
-    public async Task A_body_that_stalls_gives_its_room_back()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(10_000)]
+    public async Task A_body_that_stalls_gives_its_room_back(int sent)
     {
         var room = new MemoryBudget("bodies", 1 << 20);
         var bodies = new BodyReceiver(room, TimeSpan.FromMilliseconds(1));
         var request = new OpenRequest();
-        await request.Sent.Writer.WriteAsync(new byte[10_000], Cancellation);
+        await request.Sent.Writer.WriteAsync(new byte[sent], Cancellation);
 
         var (receipt, _, _) = await bodies.ReceiveAsync(
             request.Http,

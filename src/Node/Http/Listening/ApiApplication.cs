@@ -16,6 +16,9 @@ internal delegate Task RequestHandler(HttpContext http, bool lacksSlot);
 /// </summary>
 internal sealed class ApiApplication(RequestHandler handler, ListeningSocket socket) : IHttpApplication<ServedContext>
 {
+    /// <summary>HTTP/2's error code for a request that was not processed, and may be repeated.</summary>
+    private const int RefusedStream = 7;
+
     public ServedContext CreateContext(IFeatureCollection contextFeatures)
     {
         // A server that can't keep a context with the connection needs a new one for each request.
@@ -31,6 +34,12 @@ internal sealed class ApiApplication(RequestHandler handler, ListeningSocket soc
 
     public Task ProcessRequestAsync(ServedContext context)
     {
+        if (context.IsForgotten)
+        {
+            context.Http.Features.GetRequiredFeature<IHttpResetFeature>().Reset(RefusedStream);
+            return Task.CompletedTask;
+        }
+
         // Closing a connection unannounced could cross the client's next request. HTTP/2 has GOAWAY for that.
         if (socket.IsClosed && !HttpProtocol.IsHttp2(context.Http.Request.Protocol))
         {
@@ -58,10 +67,14 @@ internal sealed class ServedContext(IFeatureCollection features)
     /// </summary>
     public bool LacksSlot => _connection is { LacksRequestMemory: true } or { LacksOwner: true };
 
+    /// <summary>Whether the request began so late that its connection had taken it for rejected.</summary>
+    public bool IsForgotten { get; private set; }
+
     public void Begin(IFeatureCollection request)
     {
         Http.Initialize(request);
         _connection?.Begin();
+        IsForgotten = _connection?.Unread?.TryBegin(_stream!.StreamId) == false;
     }
 
     /// <summary>Ends the request after its response.</summary>

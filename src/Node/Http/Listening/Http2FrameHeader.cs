@@ -35,6 +35,7 @@ internal readonly record struct Http2FrameHeader(int PayloadLength, Http2FrameKi
 
     private const int FlagsOffset = 4;
     private const int StreamOffset = 5;
+    private const byte EndHeadersFlag = 4;
     private const byte PaddedFlag = 8;
 
     /// <summary>What a client sends before its first frame.</summary>
@@ -45,6 +46,8 @@ internal readonly record struct Http2FrameHeader(int PayloadLength, Http2FrameKi
 
     /// <summary>Whether the first byte of the payload is the length of the padding at its end.</summary>
     public bool IsPadded => (Flags & PaddedFlag) != 0;
+
+    public bool EndsHeaders => (Flags & EndHeadersFlag) != 0;
 
     /// <summary>Reads the header at the start of at least <see cref="Length"/> bytes.</summary>
     public static Http2FrameHeader Read(ReadOnlySpan<byte> bytes) =>

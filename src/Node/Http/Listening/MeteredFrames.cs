@@ -144,7 +144,12 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread, Window
         var (payloadLength, kind, _, stream) = Header;
         if (kind is Http2FrameKind.Headers or Http2FrameKind.Continuation)
         {
-            unread.AddHeaders(stream, MemoryPerHeaderByte * payloadLength, isNew: stream > _newestStream);
+            unread.AddHeaders(
+                stream,
+                MemoryPerHeaderByte * payloadLength,
+                isNew: stream > _newestStream,
+                Header.EndsHeaders
+            );
             _newestStream = Math.Max(_newestStream, stream);
         }
         else if (kind == Http2FrameKind.Data)

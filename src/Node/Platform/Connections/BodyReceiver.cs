@@ -39,10 +39,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// <summary>How many bytes HTTP/2 lets a client send ahead of what its request has read.</summary>
     public const int StreamWindow = 1 << 20;
 
-    /// <summary>
-    /// Kestrel itself ends a stream that stalls within its first block of this size, so only longer bodies need a timer
-    /// here.
-    /// </summary>
+    /// <summary>A body up to this length is too short to be reported as read, or charged for parsing.</summary>
     private const int Block = 4 << 10;
 
     /// <summary>The memory that parsing and validating need for one JSON value or name.</summary>
@@ -170,11 +167,26 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
         Reservation? memory = null;
         Timer? stallTimer = null;
         var waited = TimeSpan.Zero;
+
+        // For a slow body, Kestrel would close the connection, and with it the other requests of an HTTP/2 client.
+        if (HttpProtocol.IsHttp2(http.Request.Protocol))
+        {
+            http.Features.Get<IHttpMinRequestBodyDataRateFeature>()?.MinDataRate = null;
+        }
+
         try
         {
             while (true)
             {
-                var read = await reader.ReadAsync(stop);
+                var reading = reader.ReadAsync(stop);
+                if (!reading.IsCompleted)
+                {
+                    // The timer cancels the read if no bytes come in time.
+                    stallTimer ??= CreateStallTimer(reader);
+                    stallTimer.Change(maxStall, Timeout.InfiniteTimeSpan);
+                }
+
+                var read = await reading;
                 var length = read.Buffer.Length;
                 ReportRead(http, length);
                 if (length > maxLength)
@@ -221,13 +233,6 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 
                 // Consume nothing, so that the next read returns the body from its start.
                 reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
-
-                // The timer cancels the next read if no more bytes come in time.
-                if (length > Block)
-                {
-                    stallTimer ??= CreateStallTimer(reader);
-                    stallTimer.Change(maxStall, Timeout.InfiniteTimeSpan);
-                }
             }
         }
         finally

@@ -9,18 +9,14 @@ namespace RaftCluster.Node.Platform.Connections;
 /// new one. Busy connections are never closed; if all are busy, the new one is rejected.
 /// </summary>
 /// <remarks>
-/// Idle connections are closed in this order:
-/// 1. Those that never sent a request, except for the newest ones (an eighth of the slots). Otherwise new connections
-/// would evict each other before their first request is read.
-/// 2. Those that were used, and have been idle for a second, the longest idle first.
-/// 3. The newest unused ones, once they are a second old.
-/// A connection whose first bytes wait for the server is in none of these, because that delay is the node's own.
+/// Only connections that have been idle for a second are closed: first those that never sent a request, and among
+/// equals the longest idle. Until then a new connection waits in the port's backlog.
+/// A connection whose first bytes wait for the server is not closed, because that delay is the node's own.
 /// </remarks>
 internal sealed partial class ConnectionSlots(string port, int max, TimeProvider time, ILogger log)
 {
     /// <summary>
-    /// How long a used connection must be idle before it may be closed. Until then its client may be about to send
-    /// again.
+    /// How long a connection must be idle before it may be closed. Until then its client may be about to send.
     /// </summary>
     private static readonly TimeSpan _minIdleTime = TimeSpan.FromSeconds(1);
 
@@ -140,8 +136,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
             }
 
             var idle = FindIdleLongestFirst();
-            var neverUsed = idle.FindAll(tracked => !tracked.WasUsed);
-            CloseFirstFew(InClosingOrder(idle, neverUsed).Where(static tracked => !tracked.IsQueued));
+            CloseFirstFew(idle.Where(one => !one.IsQueued && IsLongIdle(one)).OrderBy(static one => one.WasUsed));
             if (Volatile.Read(ref _closing) != 0)
             {
                 await slotFreed.Task;
@@ -151,7 +146,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
                 // The closed connections have released their slots already.
                 return true;
             }
-            else if (neverUsed.Count > 0 || (idle.Count > 0 && MayWaitForUsed()))
+            else if (idle.Exists(static one => !one.WasUsed) || (idle.Count > 0 && MayWaitForUsed()))
             {
                 // These are still too new to close. Within a second, each is either used or can be closed.
                 await Task.Delay(_retryDelay, time);
@@ -186,21 +181,6 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
                 .Keys.Where(tracked => !tracked.IsClosing && !tracked.IsBusy)
                 .OrderBy(tracked => tracked.IdleSince),
         ];
-
-    /// <summary>The connections that may be closed now, in three tiers.</summary>
-    private IEnumerable<TrackedConnection> InClosingOrder(
-        List<TrackedConnection> idle,
-        List<TrackedConnection> neverUsed
-    )
-    {
-        var protectedNewest = max / 8;
-        var olderNeverUsed = neverUsed.SkipLast(protectedNewest);
-        var usedAndLongIdle = idle.Where(tracked => tracked.WasUsed && IsLongIdle(tracked));
-        var newestNeverUsedIfLongIdle = neverUsed.TakeLast(protectedNewest).Where(IsLongIdle);
-
-        // Union, because a connection that gets its first request meanwhile could be in two tiers.
-        return olderNeverUsed.Union(usedAndLongIdle).Union(newestNeverUsedIfLongIdle);
-    }
 
     private bool IsLongIdle(TrackedConnection idle) => time.GetElapsedTime(idle.IdleSince) >= _minIdleTime;
 

@@ -118,13 +118,12 @@ internal sealed class TrackedConnection(
     }
 
     /// <summary>
-    /// Starts counting its unread bytes per request. The server's heartbeat, once a second, makes a connection that
-    /// waits for memory try again.
+    /// Starts counting its unread bytes per request. The server's heartbeat comes once a second.
     /// </summary>
     public UnreadBytes CountUnread()
     {
         var unread = new UnreadBytes(Input!);
-        Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => unread.Wake(), this);
+        Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => unread.OnHeartbeat(), this);
         return Unread = unread;
     }
 

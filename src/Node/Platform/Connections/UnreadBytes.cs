@@ -19,6 +19,9 @@ internal sealed class UnreadBytes(Reservation memory)
     /// <summary>The reservation grows and shrinks in steps of this many bytes.</summary>
     private const int Step = 32 << 10;
 
+    /// <summary>After this many heartbeats, a stream whose request has not begun counts as rejected.</summary>
+    private const int HeartbeatsToBegin = 4;
+
     // The counts of each open request, by its HTTP/2 stream id. It is also the lock.
     private readonly Dictionary<int, Counts> _streams = [];
 
@@ -29,6 +32,11 @@ internal sealed class UnreadBytes(Reservation memory)
 
     // The sum of Unread over all open requests.
     private long _total;
+
+    private long _heartbeats;
+
+    // The highest id of the streams that a heartbeat has forgotten.
+    private int _newestForgotten;
 
     // What the paused reader waits for; null while it is not paused.
     private TaskCompletionSource? _bytesRead;
@@ -48,15 +56,56 @@ internal sealed class UnreadBytes(Reservation memory)
     /// <summary>Counts the memory of a request's headers, until the request ends. It may have ended already.</summary>
     /// <param name="bytes">Their size.</param>
     /// <param name="isNew">Whether they begin the request.</param>
-    public void AddHeaders(int stream, long bytes, bool isNew)
+    /// <param name="isLast">Whether they are complete, so that the request can begin.</param>
+    public void AddHeaders(int stream, long bytes, bool isNew, bool isLast = true)
     {
         lock (_streams)
         {
             // Count them for an open request, or for a new one that has not ended already.
             if (_streams.TryGetValue(stream, out var counts) || (isNew && !_endedEarly.Remove(stream)))
             {
-                Set(stream, counts, counts with { Headers = counts.Headers + bytes });
+                var forgetAt = counts.ForgetAt ?? (isLast ? _heartbeats + HeartbeatsToBegin : (long?)null);
+                Set(stream, counts, counts with { Headers = counts.Headers + bytes, ForgetAt = forgetAt });
             }
+        }
+    }
+
+    /// <summary>Records that a stream's request has reached the node, which will <see cref="Remove"/> it.</summary>
+    /// <returns>False if it comes too late. It must not run then, because parts of its body may be gone.</returns>
+    public bool TryBegin(int stream)
+    {
+        lock (_streams)
+        {
+            if (!_streams.TryGetValue(stream, out var counts) && stream <= _newestForgotten)
+            {
+                return false;
+            }
+
+            _streams[stream] = counts with { ForgetAt = long.MaxValue };
+            return true;
+        }
+    }
+
+    /// <summary>
+    /// Forgets the streams whose requests never began, and lets a paused connection try again. Kestrel rejects invalid
+    /// HTTP without telling the node, so nothing else would release the memory of those streams.
+    /// </summary>
+    public void OnHeartbeat()
+    {
+        lock (_streams)
+        {
+            _heartbeats++;
+            foreach (var (stream, counts) in _streams)
+            {
+                if (counts.ForgetAt <= _heartbeats)
+                {
+                    _ = _streams.Remove(stream);
+                    _newestForgotten = Math.Max(_newestForgotten, stream);
+                    Change(-counts.Unread);
+                }
+            }
+
+            Wake();
         }
     }
 
@@ -90,7 +139,7 @@ internal sealed class UnreadBytes(Reservation memory)
         {
             _ = _streams.Remove(stream, out var counts);
             Change(-counts.Unread);
-            if (counts.Headers == 0)
+            if (counts.Headers == 0 && stream > _newestForgotten)
             {
                 _ = _endedEarly.Add(stream);
             }
@@ -144,7 +193,8 @@ internal sealed class UnreadBytes(Reservation memory)
         }
     }
 
-    private readonly record struct Counts(long Headers, long Received, long Read)
+    /// <param name="ForgetAt">The heartbeat by which its request must begin; null until its headers end.</param>
+    private readonly record struct Counts(long Headers, long Received, long Read, long? ForgetAt)
     {
         /// <summary>
         /// The bytes that need a reservation: the headers and the unread part of the body, less what the fixed charge

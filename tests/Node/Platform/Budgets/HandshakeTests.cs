@@ -51,6 +51,22 @@ public sealed class HandshakeTests : IDisposable
         Assert.True(honest.IsAuthenticated);
     }
 
+    [Fact]
+    public async Task Connections_that_send_nothing_reserve_no_handshake()
+    {
+        var security = TestCertificates.Of("n1");
+        await using var node = await TestNode.LeaderAsync(options => options with { Security = security });
+        var pool = node.Services.Budgets.Handshakes;
+        for (var count = 0; count < 8; count++)
+        {
+            await ConnectAsync(node);
+        }
+
+        Assert.Equal(200, (await node.GetAsync("/livez")).Status);
+
+        Assert.Equal(0, pool.Used);
+    }
+
     private async Task<NetworkStream> ConnectAsync(TestNode node)
     {
         _clients.Add(new TcpClient());

@@ -33,7 +33,7 @@ public sealed class ConnectionSlotsTests
         {
             var made = new Connection();
             all.Add((made, made.Held = (await places.AcquireAsync(made))!));
-            time.Advance(TimeSpan.FromMilliseconds(1));
+            time.Advance(TimeSpan.FromMilliseconds(400));
         }
 
         Assert.Equal([true, true, false, false, false], all.Select(each => each.Made.IsAborted));
@@ -44,6 +44,26 @@ public sealed class ConnectionSlotsTests
         }
 
         Assert.Equal(0, places.Taken);
+    }
+
+    [Fact]
+    public async Task Burst_of_new_connections_closes_none_in_its_first_second()
+    {
+        var time = new FakeTimeProvider();
+        var places = new ConnectionSlots("http", 64, time, NullLogger.Instance);
+        var all = Enumerable.Range(0, 64).Select(_ => new Connection()).ToList();
+        foreach (var made in all)
+        {
+            made.Held = await places.AcquireAsync(made);
+        }
+
+        var next = places.AcquireAsync(new Connection()).AsTask();
+        Assert.Equal((false, 0), (next.IsCompleted, places.Closed));
+        await all[0].Held!.DisposeAsync();
+        time.Advance(TimeSpan.FromMilliseconds(500));
+
+        Assert.NotNull(await next);
+        Assert.Equal((0, 0), (places.Closed, places.Rejected));
     }
 
     [Fact]
@@ -149,9 +169,11 @@ public sealed class ConnectionSlotsTests
     [Fact]
     public async Task A_new_one_waits_until_the_file_of_an_old_one_is_closed()
     {
-        var places = new ConnectionSlots("http", 1, new FakeTimeProvider(), NullLogger.Instance);
+        var time = new FakeTimeProvider();
+        var places = new ConnectionSlots("http", 1, time, NullLogger.Instance);
         var old = new Connection();
         var held = (await places.AcquireAsync(old))!;
+        time.Advance(TimeSpan.FromSeconds(1));
 
         var next = places.AcquireAsync(new Connection()).AsTask();
         Assert.Equal((true, false, 1), (old.IsAborted, next.IsCompleted, places.Taken));

@@ -35,4 +35,24 @@ public sealed class UnreadBytesTests
         unread.AddBody(stream: 3, BodyLength);
         Assert.False(unread.IsReserved);
     }
+
+    [Fact]
+    public void Only_a_stream_whose_request_never_began_is_forgotten()
+    {
+        using var memory = new MemoryBudget("input", 16 * BodyLength).Open();
+        var unread = new UnreadBytes(memory);
+        unread.AddHeaders(stream: 1, bytes: 100, isNew: true);
+        Assert.True(unread.TryBegin(stream: 1));
+        unread.AddHeaders(stream: 3, bytes: 100, isNew: true);
+        unread.AddBody(stream: 3, BodyLength);
+        unread.AddHeaders(stream: 5, bytes: 100, isNew: true, isLast: false);
+
+        for (var second = 0; second < 5; second++)
+        {
+            unread.OnHeartbeat();
+        }
+
+        Assert.Equal((true, true, false), (unread.IsReserved, unread.IsOpen(1), unread.IsOpen(3)));
+        Assert.Equal((false, true), (unread.TryBegin(stream: 3), unread.TryBegin(stream: 5)));
+    }
 }
