@@ -1,5 +1,7 @@
+using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
@@ -9,13 +11,33 @@ namespace RaftCluster.Client;
 /// <param name="key">The file of its key.</param>
 internal sealed class ClientCertificate(string certificate, string key)
 {
-    private volatile X509Certificate2? _last;
+    private volatile Loaded? _last;
 
     /// <summary>
     /// Returns the certificate, or the previous one while the files don't match, as during a rotation.
     /// </summary>
     /// <exception cref="IOException">No valid certificate has ever been read.</exception>
-    internal X509Certificate2 Newest()
+    internal X509Certificate2 Newest() => Load().Certificate;
+
+    /// <summary>Returns the <see cref="Newest"/> certificate with the intermediate ones to send.</summary>
+    /// <param name="authorities">The client's CAs, which may complete the chain; null for none.</param>
+    internal SslStreamCertificateContext WithChain(X509Certificate2Collection? authorities)
+    {
+        var (own, issuers) = Load();
+        using var chain = new X509Chain { ChainPolicy = LocalTls.Policy() };
+        chain.ChainPolicy.ExtraStore.AddRange(issuers);
+        chain.ChainPolicy.ExtraStore.AddRange(authorities ?? []);
+
+        // Only the server judges the chain.
+        _ = ServerTrust.BuildChain(chain, own);
+        return SslStreamCertificateContext.Create(
+            own,
+            [.. chain.ChainElements.Select(static element => element.Certificate)],
+            offline: true
+        );
+    }
+
+    private Loaded Load()
     {
         try
         {
@@ -27,11 +49,15 @@ internal sealed class ClientCertificate(string certificate, string key)
         }
     }
 
-    private X509Certificate2 Read()
+    private Loaded Read()
     {
         try
         {
-            return PemFile.ForTls(X509Certificate2.CreateFromPem(TextFile.Read(certificate), TextFile.Read(key)));
+            var text = TextFile.Read(certificate);
+            return new(
+                PemFile.ForTls(X509Certificate2.CreateFromPem(text, TextFile.Read(key))),
+                PemFile.Read(Encoding.UTF8.GetBytes(text)).Certificates
+            );
         }
         catch (CryptographicException unfit)
         {
@@ -41,4 +67,6 @@ internal sealed class ClientCertificate(string certificate, string key)
             );
         }
     }
+
+    private sealed record Loaded(X509Certificate2 Certificate, X509Certificate2Collection InFile);
 }

@@ -15,6 +15,28 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
 {
     private static readonly Oid _serverAuthentication = new("1.3.6.1.5.5.7.3.1");
 
+    /// <summary>Builds a chain from local certificates, and downloads issuers only if those are too few.</summary>
+    internal static bool BuildChain(X509Chain chain, X509Certificate2 certificate)
+    {
+        var isValid = chain.Build(certificate);
+        if (!Array.Exists(chain.ChainStatus, static one => one.Status.HasFlag(X509ChainStatusFlags.PartialChain)))
+        {
+            return isValid;
+        }
+
+        chain.ChainPolicy.DisableCertificateDownloads = false;
+        return chain.Build(certificate);
+    }
+
+    /// <summary>Creates the options of a connection that this class validates.</summary>
+    internal SslClientAuthenticationOptions Options(SslStreamCertificateContext? own = null)
+    {
+        var options = LocalTls.ClientOptions(Check, own);
+        // Without CAs of its own, the client goes by the handshake's chain, which may need a download.
+        options.CertificateChainPolicy!.DisableCertificateDownloads = authorities is not null;
+        return options;
+    }
+
     /// <summary>Validates the certificate that a server presents.</summary>
     /// <exception cref="AuthenticationException">The certificate is not trusted. The message says why.</exception>
     internal bool Check(object sender, X509Certificate? presented, X509Chain? chain, SslPolicyErrors errors) =>
@@ -53,14 +75,11 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
             return errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors) ? Status(sent) : null;
         }
 
-        using var chain = new X509Chain();
-        chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-        chain.ChainPolicy.CustomTrustStore.AddRange(authorities());
+        using var chain = new X509Chain { ChainPolicy = LocalTls.Policy(authorities()) };
         // These are the intermediate certificates that the server sent.
         chain.ChainPolicy.ExtraStore.AddRange(sent?.ChainPolicy.ExtraStore ?? []);
-        chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
         _ = chain.ChainPolicy.ApplicationPolicy.Add(_serverAuthentication);
-        return chain.Build(certificate) ? null : Status(chain);
+        return BuildChain(chain, certificate) ? null : Status(chain);
     }
 
     /// <summary>What is wrong with a chain, as the end of a sentence about its first certificate.</summary>
@@ -69,7 +88,13 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
         var errors = (chain?.ChainStatus ?? []).Select(status => status.Status).Distinct().ToList();
         if (errors is not [X509ChainStatusFlags.NotTimeValid])
         {
-            return $"is signed by no authority that this client trusts: {string.Join(", ", errors)}";
+            return $"is signed by no authority that this client trusts: {string.Join(", ", errors)}"
+                + (
+                    chain is not null && LocalTls.MissingIssuer(chain) is { } issuer
+                        ? $". The certificate of {issuer} is missing. If that is an intermediate CA, append it to the "
+                            + "node's --tls-cert. If it is a root CA that you trust, add it to the client's CA file"
+                        : ""
+                );
         }
 
         var certificates = chain!.ChainElements.Select(element => element.Certificate).ToList();

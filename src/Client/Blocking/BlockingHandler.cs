@@ -8,7 +8,8 @@ namespace RaftCluster.Client;
 /// Sends requests on the caller's thread, and returns completed tasks. <see cref="SocketsHttpHandler"/> can't do that:
 /// even its synchronous calls need the thread pool to connect and to time out.
 /// </summary>
-internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSpan connectTimeout) : HttpMessageHandler
+internal sealed class BlockingHandler(Func<SslClientAuthenticationOptions> tls, TimeSpan connectTimeout)
+    : HttpMessageHandler
 {
     /// <summary>
     /// The key of the request option with the timer that limits the attempt. The client sets it on every request.
@@ -90,14 +91,9 @@ internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSp
         var secured = new SslStream(socket);
         try
         {
-            secured.AuthenticateAsClient(
-                new SslClientAuthenticationOptions
-                {
-                    TargetHost = address.IdnHost,
-                    RemoteCertificateValidationCallback = tls.RemoteCertificateValidationCallback,
-                    LocalCertificateSelectionCallback = tls.LocalCertificateSelectionCallback,
-                }
-            );
+            var options = tls();
+            options.TargetHost = address.IdnHost;
+            secured.AuthenticateAsClient(options);
             var connection = new BlockingConnection(socket, secured);
             // The connection owns the stream now, so it must not be disposed below.
             secured = null;

@@ -20,7 +20,7 @@ internal sealed class AdmittedPeers
     public void Add(CertificateSet set, X509Certificate presented, X509Chain? sent, Func<bool> isOpen, Action close)
     {
         // Copy the certificates, because they are disposed after the handshake. Add this node's own intermediate
-        // certificates, because a node that calls the HTTP port sends none.
+        // certificates, because a node of 0.7.0 that calls the HTTP port may send none.
         IEnumerable<X509Certificate2> intermediates = sent?.ChainPolicy.ExtraStore ?? [];
         byte[][] copies = [.. intermediates.Concat(set.Context.IntermediateCertificates).Select(each => each.RawData)];
         _peers[new Peer(presented.GetRawCertData(), copies, isOpen, close)] = null;

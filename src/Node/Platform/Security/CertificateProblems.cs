@@ -60,6 +60,12 @@ internal static class CertificateProblems
                     Reason.Authority,
                     $"the certificate of {certificate.Subject} is not signed by any of the CAs in --tls-ca, so other "
                         + $"nodes reject it: {certificate.Issuer} signed it"
+                        + CertificateSet.AdviceFor(
+                            certificate,
+                            set.Authorities,
+                            [.. set.Context.IntermediateCertificates],
+                            "--tls-ca"
+                        )
                 )
             );
         }

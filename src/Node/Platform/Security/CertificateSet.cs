@@ -42,10 +42,12 @@ internal sealed record CertificateSet(
         }
 
         certificate = PemFile.ForTls(certificate);
+        var trusted = Certificates(files.Authorities, authorities);
         return new CertificateSet(
             certificate,
-            SslStreamCertificateContext.Create(certificate, chain, offline: true),
-            Certificates(files.Authorities, authorities),
+            // An intermediate CA may be in either file. It is sent in both cases, so that no peer has to download it.
+            SslStreamCertificateContext.Create(certificate, [.. chain, .. trusted], offline: true),
+            trusted,
             files.Name,
             [
                 .. presented.Unreadable.Select(which => $"{files.Certificate}: {which}"),
@@ -70,7 +72,8 @@ internal sealed record CertificateSet(
         if (StatusOf(certificate, sent?.ChainPolicy.ExtraStore) is { Length: > 0 } status)
         {
             return $"its certificate, {certificate.Subject}, is not trusted: "
-                + string.Join("; ", status.Select(one => one.StatusInformation.Trim()));
+                + string.Join("; ", status.Select(one => one.StatusInformation.Trim()))
+                + AdviceFor(certificate, Authorities, [.. sent?.ChainPolicy.ExtraStore ?? []], "--tls-ca");
         }
 
         if (Name is null || certificate.MatchesHostname(Name, allowCommonName: false))
@@ -103,6 +106,24 @@ internal sealed record CertificateSet(
         return chain.Build(certificate) ? [] : chain.ChainStatus;
     }
 
+    /// <summary>Says which certificate to add to which file, to end an error; empty if none is missing.</summary>
+    /// <param name="authoritiesOption">The option that names the file of <paramref name="authorities"/>.</param>
+    public static string AdviceFor(
+        X509Certificate2 certificate,
+        X509Certificate2Collection authorities,
+        X509Certificate2[] intermediates,
+        string authoritiesOption
+    )
+    {
+        using var chain = NewChain(authorities, intermediates);
+        _ = chain.Build(certificate);
+        return LocalTls.MissingIssuer(chain) is { } issuer
+            ? $". The certificate of {issuer} is missing, and nodes download none. If that is an intermediate CA, "
+                + $"append it to the certificate file of {certificate.Subject}. If it is a root CA that you trust, add "
+                + $"it to the file of {authoritiesOption}"
+            : "";
+    }
+
     private static CertificateChain ChainOf(
         X509Certificate2 certificate,
         X509Certificate2Collection authorities,
@@ -116,14 +137,8 @@ internal sealed record CertificateSet(
 
     private static X509Chain NewChain(X509Certificate2Collection authorities, X509Certificate2[] intermediates)
     {
-        var chain = new X509Chain();
-        chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-        chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
+        var chain = new X509Chain { ChainPolicy = LocalTls.Policy(authorities) };
         chain.ChainPolicy.ExtraStore.AddRange(intermediates);
-
-        // There is no revocation. A stolen key is excluded by replacing the CA: docs/operate/security.md.
-        chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
-        chain.ChainPolicy.DisableCertificateDownloads = true;
         return chain;
     }
 

@@ -74,6 +74,7 @@ internal sealed class ClientAuthorities
                 Name: null,
                 $"the certificate of {presented.Subject} is not trusted: "
                     + $"{string.Join("; ", chainErrors.Select(one => one.StatusInformation.Trim()))}"
+                    + CertificateSet.AdviceFor(presented, authorities, intermediates, "--tls-client-ca")
             );
         }
         else

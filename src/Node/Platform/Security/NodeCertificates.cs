@@ -98,18 +98,11 @@ internal sealed partial class NodeCertificates : IPeerProtection
     public PortProtection ForClients =>
         new(
             () =>
-                Clients is null
-                    ? new() { ServerCertificateContext = _files.Current.Context }
-                    : new()
-                    {
-                        ServerCertificateContext = _files.Current.Context,
-                        // This only requests a certificate. The callback decides about a client without one.
-                        ClientCertificateRequired = true,
-                        RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                            AcceptsClient(Clients, presented as X509Certificate2, chain),
-                        // A resumed session has no certificate chain, so the client could not be identified.
-                        AllowTlsResume = false,
-                    },
+                ServerOptions(
+                    Clients is null
+                        ? null
+                        : (_, presented, chain, _) => AcceptsClient(Clients, presented as X509Certificate2, chain)
+                ),
             _plaintextCallers
         )
         {
@@ -132,15 +125,10 @@ internal sealed partial class NodeCertificates : IPeerProtection
     public PortProtection ForPeers =>
         new(
             () =>
-                new()
-                {
-                    ServerCertificateContext = _files.Current.Context,
-                    ClientCertificateRequired = true,
-                    RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                        LogRejection("a connecting node", _files.Current.Validate(presented, chain)) is null,
-                    // A resumed session has no certificate chain to check against other CAs.
-                    AllowTlsResume = false,
-                },
+                ServerOptions(
+                    (_, presented, chain, _) =>
+                        LogRejection("a connecting node", _files.Current.Validate(presented, chain)) is null
+                ),
             _plaintextCallers
         )
         {
@@ -156,30 +144,35 @@ internal sealed partial class NodeCertificates : IPeerProtection
     /// that a joining node can check.
     /// </param>
     public SslClientAuthenticationOptions ToNodes(Func<IEnumerable<Member>> known) =>
-        new()
-        {
-            RemoteCertificateValidationCallback = (sender, presented, chain, _) =>
-                _files.Current.Validate(presented, chain) is null
+        ToServer(
+            (sender, presented, chain, _) =>
+                LogRejection("a called node", _files.Current.Validate(presented, chain)) is null
                 && presented is X509Certificate2 certificate
                 && (
                     MatchesHost(certificate, ((SslStream)sender).TargetHostName)
                     || known().Any(member => BelongsTo(certificate, member.Id, member))
-                ),
-            LocalCertificateSelectionCallback = SelectClientCertificate,
-        };
+                )
+        );
 
     /// <summary>The TLS settings for calling this node over loopback, which its certificate need not name.</summary>
     public SslClientAuthenticationOptions ToItself() =>
-        new()
-        {
-            RemoteCertificateValidationCallback = (_, presented, chain, _) =>
+        ToServer(
+            (_, presented, chain, _) =>
                 // Throw instead of returning false, so that the caller learns the reason, such as an expiry.
                 _files.Current.Validate(presented, chain)
                     is { } error
                     ? throw new AuthenticationException(error)
-                    : presented is not null,
-            LocalCertificateSelectionCallback = SelectClientCertificate,
-        };
+                    : presented is not null
+        );
+
+    /// <summary>The TLS settings of one outgoing connection, which presents this node's current certificate.</summary>
+    public SslClientAuthenticationOptions ToServer(RemoteCertificateValidationCallback accepts)
+    {
+        var options = LocalTls.ClientOptions(accepts, _files.Current.Context);
+        // A resumed session has no certificate chain to check against other CAs.
+        options.AllowTlsResume = false;
+        return options;
+    }
 
     /// <summary>Whether connections to a node use TLS. While TLS is optional, its URL decides.</summary>
     public bool Covers(Member to) => !IsOptional || to.Url.Scheme == Uri.UriSchemeHttps;
@@ -193,11 +186,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
         try
         {
             await secured.AuthenticateAsClientAsync(
-                new SslClientAuthenticationOptions
-                {
-                    ClientCertificateContext = set.Context,
-                    AllowTlsResume = false,
-                    RemoteCertificateValidationCallback = (_, presented, chain, _) =>
+                ToServer(
+                    (_, presented, chain, _) =>
                     {
                         // The exception of a failed handshake lacks the reason, so it is kept for the log.
                         error = set.Validate(presented, chain) ?? CheckCaller(presented as X509Certificate2, to.Id, to);
@@ -207,8 +197,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
                         }
 
                         return error is null;
-                    },
-                },
+                    }
+                ),
                 token
             );
             return secured;
@@ -259,14 +249,19 @@ internal sealed partial class NodeCertificates : IPeerProtection
         }
     }
 
-    /// <summary>Selects this node's certificate as the client certificate, for nodes that require one.</summary>
-    private X509Certificate2 SelectClientCertificate(
-        object sender,
-        string host,
-        X509CertificateCollection localCertificates,
-        X509Certificate? remote,
-        string[] issuers
-    ) => _files.Current.Certificate;
+    /// <summary>The TLS settings of one incoming connection.</summary>
+    /// <param name="accepts">Judges the caller's certificate, or its absence; null to request none.</param>
+    private SslServerAuthenticationOptions ServerOptions(RemoteCertificateValidationCallback? accepts) =>
+        new()
+        {
+            ServerCertificateContext = _files.Current.Context,
+            CertificateChainPolicy = LocalTls.Policy(),
+            // This only requests a certificate. The callback decides about a caller without one.
+            ClientCertificateRequired = accepts is not null,
+            RemoteCertificateValidationCallback = accepts,
+            // A resumed session has no certificate chain, so the caller could not be identified.
+            AllowTlsResume = accepts is null,
+        };
 
     /// <summary>
     /// Whether a client's handshake is accepted. If certificates are not required, even a bad one passes here, and is
@@ -298,7 +293,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
             return true;
         }
 
-        // As an HTTP client, a node sends its certificate without the intermediate ones. So try this node's own, which
+        // As an HTTP client, a node of 0.7.0 may send no intermediate certificates. So try this node's own, which
         // are usually the same. StatusOf returns the errors of the chain.
         var errors = CertificateSet.StatusOf(presented, set.Authorities, [.. set.Context.IntermediateCertificates]);
 

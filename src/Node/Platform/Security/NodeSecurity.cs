@@ -1,6 +1,7 @@
 using System.Net.Http.Headers;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Security;
 
@@ -61,9 +62,10 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
     /// <summary>Configures a handler to authenticate other nodes by their certificates.</summary>
     public SocketsHttpHandler Secure(SocketsHttpHandler handler, Func<IEnumerable<Member>> known)
     {
-        if (Certificates is not null)
+        if (Certificates is { } own)
         {
-            handler.SslOptions = Certificates.ToNodes(known);
+            handler.SslOptions = own.ToNodes(known);
+            LocalTls.UseForEachConnection(handler, () => own.ToNodes(known));
         }
 
         return handler;

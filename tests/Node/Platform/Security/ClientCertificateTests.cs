@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
 using Google.Protobuf;
 using Microsoft.Extensions.Logging.Abstractions;
-using RaftCluster.Cli;
 using RaftCluster.Client;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
@@ -18,27 +18,27 @@ public sealed class ClientCertificateTests : IDisposable
 {
     private const string Admin = "an-administrators-token-of-the-file";
 
-    private static readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
-
     private readonly string _folder = Directory.CreateTempSubdirectory("raft-clients-").FullName;
     private readonly VirtualTime _time = new(jumps: false);
+    private readonly CompanyCa[] _authorities;
 
     public ClientCertificateTests()
     {
-        Needs.Ecdsa();
-        foreach (var authority in (string[])["nodes", "clients", "strange"])
-        {
-            CertificateFiles.MakeAuthority(In(authority), TimeSpan.FromDays(30), _now);
-        }
-
-        CertificateFiles.MakeNode(In("nodes"), "n1", [], TimeSpan.FromDays(1), _now);
-        CertificateFiles.MakeClient(In("clients"), "web", TimeSpan.FromDays(1), _now);
-        CertificateFiles.MakeClient(In("clients"), "nobody", TimeSpan.FromDays(1), _now);
-        CertificateFiles.MakeClient(In("strange"), "web", TimeSpan.FromDays(1), _now);
+        _authorities = [new(In("nodes")), new(In("clients")), new(In("strange"))];
+        _authorities[0].Issue("n1");
+        _authorities[1].Issue("web", isNode: false);
+        _authorities[1].Issue("nobody", isNode: false);
+        _authorities[2].Issue("web", isNode: false);
         File.WriteAllText(In("admin"), Admin);
     }
 
-    public void Dispose() => Directory.Delete(_folder, recursive: true);
+    public void Dispose()
+    {
+        var wasCalled = Array.Exists(_authorities, authority => authority.WasCalled);
+        Array.ForEach(_authorities, authority => authority.Dispose());
+        Directory.Delete(_folder, recursive: true);
+        Assert.False(wasCalled, "the URL of a certificate was requested");
+    }
 
     [Fact]
     public async Task Certificate_name_is_a_tokens_on_every_node_and_for_both_apis()
@@ -184,6 +184,12 @@ public sealed class ClientCertificateTests : IDisposable
             await Assert.ThrowsAsync<HttpRequestException>(() => TestNode.SendAsync(other, "GET", "/livez", null));
         }
 
+        // With its root, the client's own chain is complete.
+        await File.AppendAllLinesAsync(
+            In("clients/web.crt"),
+            File.ReadLines(In("clients/ca.crt")),
+            TestContext.Current.CancellationToken
+        );
         using var client = new RaftClusterClient(
             new RaftClusterOptions
             {
@@ -241,14 +247,21 @@ public sealed class ClientCertificateTests : IDisposable
     {
         var shown = certificate is null
             ? null
-            : new ClientCertificate(In($"{certificate}.crt"), In($"{certificate}.key")).Newest();
+            : new ClientCertificate(In($"{certificate}.crt"), In($"{certificate}.key")).WithChain([
+                X509CertificateLoader.LoadCertificateFromFile(In($"{Path.GetDirectoryName(certificate)}/ca.crt")),
+            ]);
         return new HttpClient(
             new SocketsHttpHandler
             {
                 SslOptions = new SslClientAuthenticationOptions
                 {
                     RemoteCertificateValidationCallback = (_, server, _, _) => server?.Subject == "CN=n1",
-                    LocalCertificateSelectionCallback = shown is null ? null : (_, _, _, _, _) => shown,
+                    ClientCertificateContext = shown,
+                    CertificateChainPolicy = new()
+                    {
+                        DisableCertificateDownloads = true,
+                        RevocationMode = X509RevocationMode.NoCheck,
+                    },
                 },
             }
         )

@@ -74,6 +74,12 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
             return chainErrors is [var first, ..]
                 ? $"the remote site's certificate, issued by {certificate.Issuer}, is not trusted "
                     + $"({first.StatusInformation.Trim()}): --site-ca names the file with the CAs of other sites"
+                    + CertificateSet.AdviceFor(
+                        certificate,
+                        authorities,
+                        [.. sent?.ChainPolicy.ExtraStore ?? []],
+                        "--site-ca"
+                    )
                 : null;
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)
