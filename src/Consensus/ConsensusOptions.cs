@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus;
@@ -33,7 +34,8 @@ public sealed record ConsensusOptions
     /// <summary>Asks each node at <c>--join</c> which member of this cluster it is; null if it does not say.</summary>
     internal Func<IEnumerable<Task<Member?>>> IdentifyAtJoin { get; init; } = static () => [];
 
-    internal Func<string, Task<IPAddress[]>> Resolve { get; init; } = Dns.GetHostAddressesAsync;
+    internal Func<string, Task<IPAddress[]>> Resolve { get; init; } =
+        static host => HostResolver.Members.ResolveAsync(host, CancellationToken.None);
 
     /// <summary>Connects to a peer address in place of a socket; null except in a simulation.</summary>
     internal Func<PeerAddress, CancellationToken, Task<IPeerSocket>>? SimulatedNetwork { get; init; }

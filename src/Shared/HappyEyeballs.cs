@@ -19,17 +19,21 @@ internal static class HappyEyeballs
     private static readonly ConcurrentDictionary<IPEndPoint, long> _slow = [];
 
     /// <summary>The <see cref="SocketsHttpHandler.ConnectCallback"/> of our HTTP, WebSocket and gRPC clients.</summary>
-    public static async ValueTask<Stream> OpenAsync(SocketsHttpConnectionContext context, CancellationToken token) =>
-        await ConnectAsync(context.DnsEndPoint.Host, context.DnsEndPoint.Port, token).ConfigureAwait(false);
+    public static Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>> Through(
+        HostResolver resolver
+    ) =>
+        async (context, token) =>
+            await ConnectAsync(resolver, context.DnsEndPoint.Host, context.DnsEndPoint.Port, token)
+                .ConfigureAwait(false);
 
-    public static Task<IPAddress[]> ResolveAsync(string host, CancellationToken token) =>
-        IPAddress.TryParse(host, out var literal)
-            ? Task.FromResult<IPAddress[]>([literal])
-            : Dns.GetHostAddressesAsync(host, token);
-
-    public static async Task<NetworkStream> ConnectAsync(string host, int port, CancellationToken token)
+    public static async Task<NetworkStream> ConnectAsync(
+        HostResolver resolver,
+        string host,
+        int port,
+        CancellationToken token
+    )
     {
-        var addresses = await ResolveAsync(host, token).ConfigureAwait(false);
+        var addresses = await resolver.ResolveAsync(host, token).ConfigureAwait(false);
         return await ConnectAsync(addresses, port, TimeProvider.System, token).ConfigureAwait(false);
     }
 
@@ -138,7 +142,9 @@ internal static class HappyEyeballs
         var socket = new Socket(to.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
+#pragma warning disable RS0030 // The endpoint is an IP address.
             await socket.ConnectAsync(to, token).ConfigureAwait(false);
+#pragma warning restore RS0030
             return new NetworkStream(socket, ownsSocket: true);
         }
         catch

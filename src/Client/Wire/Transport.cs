@@ -40,10 +40,26 @@ internal sealed class Transport : IDisposable
         SocketsHttpHandler? unpooled = null;
         if (handler is null)
         {
-            var sockets = Sockets(options, Tls(options), ConnectionLifetime);
-            handler = sockets;
-            unpooled = Sockets(options, sockets.SslOptions, TimeSpan.Zero);
-            blocking = options.Http2 ? null : new BlockingHandler(sockets.SslOptions, options.ConnectTimeout);
+            var authorities = Authorities(options);
+            var (trust, own) = (new ServerTrust(authorities), Certificate(options));
+            handler = Pooled(ConnectionLifetime);
+            unpooled = Pooled(TimeSpan.Zero);
+            blocking = options.Http2 ? null : new BlockingHandler(Tls, options.ConnectTimeout);
+
+            SslClientAuthenticationOptions Tls() => trust.Options(own?.WithChain(authorities?.Invoke()));
+
+            SocketsHttpHandler Pooled(TimeSpan lifetime)
+            {
+                var sockets = Sockets(options, trust.Options(), lifetime);
+                if (own is not null)
+                {
+                    // The callback is for connections through a proxy.
+                    sockets.SslOptions.LocalCertificateSelectionCallback = (_, _, _, _, _) => own.Newest();
+                    LocalTls.UseForEachConnection(sockets, Tls);
+                }
+
+                return sockets;
+            }
         }
 
         _tokens = TokenSource.Of(options);
@@ -135,7 +151,9 @@ internal sealed class Transport : IDisposable
     )
     {
         var to = context.DnsEndPoint;
-        var stream = await HappyEyeballs.ConnectAsync(to.Host, to.Port, cancellation).ConfigureAwait(false);
+        var stream = await HappyEyeballs
+            .ConnectAsync(HostResolver.Members, to.Host, to.Port, cancellation)
+            .ConfigureAwait(false);
         Configure(stream.Socket);
         return stream;
     }
@@ -158,10 +176,10 @@ internal sealed class Transport : IDisposable
     }
 
     /// <summary>
-    /// Returns a function for the client's current certificate; null if it has none. Its files are read once now too.
+    /// Returns the client's certificate; null if it has none. Its files are read once now too.
     /// </summary>
     /// <exception cref="IOException">The files of the client's certificate can't be read, or hold none.</exception>
-    private static Func<X509Certificate2>? Certificate(RaftClusterOptions options)
+    private static ClientCertificate? Certificate(RaftClusterOptions options)
     {
         if (options.CertificateFile is not { } path)
         {
@@ -170,15 +188,8 @@ internal sealed class Transport : IDisposable
 
         var files = new ClientCertificate(path, options.KeyFile ?? path);
         _ = files.Newest();
-        return files.Newest;
+        return files;
     }
-
-    private static SslClientAuthenticationOptions Tls(RaftClusterOptions options) =>
-        new()
-        {
-            RemoteCertificateValidationCallback = new ServerTrust(Authorities(options)).Check,
-            LocalCertificateSelectionCallback = Certificate(options) is { } newest ? (_, _, _, _, _) => newest() : null,
-        };
 
     private static SocketsHttpHandler Sockets(
         RaftClusterOptions options,

@@ -163,7 +163,12 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         using var timeout = new CancellationTokenSource(_connectTimeout);
         try
         {
-            await using var connection = await HappyEyeballs.ConnectAsync(address.Host, address.Port, timeout.Token);
+            await using var connection = await HappyEyeballs.ConnectAsync(
+                HostResolver.Members,
+                address.Host,
+                address.Port,
+                timeout.Token
+            );
             return true;
         }
         catch (Exception absent) when (absent is SocketException or OperationCanceledException)

@@ -176,8 +176,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     {
         try
         {
-            // The system call may block its thread for seconds.
-            var found = await Task.Run(() => resolve(address.Host));
+            var found = await resolve(address.Host);
             if (found.Length == 0)
             {
                 return new(null, new SocketException((int)SocketError.HostNotFound));

@@ -6,6 +6,7 @@ using System.Text.Json;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Node.Platform.Outbound;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.Shared;
 
@@ -43,23 +44,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
     // How many requests to each URL have failed.
     private readonly ConcurrentDictionary<Uri, int> _failures = [];
 
-    private readonly HttpClient _http = new(
-        security.Secure(
-            new SocketsHttpHandler
-            {
-                UseProxy = false,
-                UseCookies = false,
-                AllowAutoRedirect = false,
-                ConnectTimeout = TimeSpan.FromSeconds(2),
-                ConnectCallback = ConnectAsync,
-                PooledConnectionLifetime = TimeSpan.Zero,
-            },
-            known
-        )
-    )
-    {
-        Timeout = _timeLimit,
-    };
+    private readonly HttpClient _http = new(security.Secure(CreateHandler(), known)) { Timeout = _timeLimit };
 
     /// <summary>
     /// Requests to become a member. It is idempotent: a node that is a member already gets the same response.
@@ -152,13 +137,21 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
 
     public void Dispose() => _http.Dispose();
 
+    private static SocketsHttpHandler CreateHandler()
+    {
+        var handler = OutboundHttp.CreateHandler(ConnectAsync);
+        handler.ConnectTimeout = TimeSpan.FromSeconds(2);
+        handler.PooledConnectionLifetime = TimeSpan.Zero;
+        return handler;
+    }
+
     /// <summary>
     /// Starts at a name's next address after each failure. An address may accept connections and still be of no use,
     /// such as that of a node which is waiting to join too.
     /// </summary>
     private static async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken token)
     {
-        var found = await HappyEyeballs.ResolveAsync(context.DnsEndPoint.Host, token);
+        var found = await HostResolver.Members.ResolveAsync(context.DnsEndPoint.Host, token);
         if (context.InitialRequestMessage.Options.TryGetValue(_turn, out var turn) && turn > 0 && found.Length > 1)
         {
             // The name server may rotate its answers too.

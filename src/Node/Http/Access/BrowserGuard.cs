@@ -23,7 +23,9 @@ internal sealed class BrowserGuard(
 {
     private const string FetchSiteHeader = "Sec-Fetch-Site";
 
+#pragma warning disable RS0030 // The machine knows its own name without a lookup.
     private static readonly string[] _machineNames = [Dns.GetHostName(), Dns.GetHostName() + ".local"];
+#pragma warning restore RS0030
 
     /// <summary>
     /// Zones in which no name can be registered. Their names are assigned by this machine or by its container runtime.

@@ -7,6 +7,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Outbound;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.Shared;
 
@@ -171,25 +172,21 @@ internal sealed partial class Forwarder : IDisposable
         _stopping.Dispose();
     }
 
-    private static SocketsHttpHandler CreateSocketsHandler() =>
-        new()
-        {
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ActivityHeadersPropagator = null,
-            AutomaticDecompression = DecompressionMethods.None,
-            // Kestrel has decoded the client's headers as UTF-8.
-            RequestHeaderEncodingSelector = static (_, _) => Encoding.UTF8,
-            ConnectCallback = HappyEyeballs.OpenAsync,
-            ConnectTimeout = TimeSpan.FromSeconds(2),
-            EnableMultipleHttp2Connections = true,
-            // A leader that was cut off leaves connections that look alive.
-            KeepAlivePingDelay = TimeSpan.FromSeconds(5),
-            KeepAlivePingTimeout = TimeSpan.FromSeconds(5),
-            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
-        };
+    private static SocketsHttpHandler CreateSocketsHandler()
+    {
+        var handler = OutboundHttp.CreateHandler(HostResolver.Members);
+        handler.ActivityHeadersPropagator = null;
+        // Kestrel has decoded the client's headers as UTF-8.
+        handler.RequestHeaderEncodingSelector = static (_, _) => Encoding.UTF8;
+        handler.ConnectTimeout = TimeSpan.FromSeconds(2);
+        handler.EnableMultipleHttp2Connections = true;
+        // A leader that was cut off leaves connections that look alive.
+        handler.KeepAlivePingDelay = TimeSpan.FromSeconds(5);
+        handler.KeepAlivePingTimeout = TimeSpan.FromSeconds(5);
+        handler.KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests;
+        handler.PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan;
+        return handler;
+    }
 
     private static HttpRequestMessage CreateRequest(HttpMethod method, Uri url) =>
         new(method, url) { Version = HttpVersion.Version20, VersionPolicy = HttpVersionPolicy.RequestVersionExact };

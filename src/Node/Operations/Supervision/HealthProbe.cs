@@ -1,7 +1,9 @@
 using System.Net;
 using System.Security.Authentication;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Outbound;
 using RaftCluster.Node.Platform.Security;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Operations.Supervision;
 
@@ -54,16 +56,12 @@ internal sealed class HealthProbe : IDisposable
 
     private static SocketsHttpHandler Handler(NodeSecurity security)
     {
-        var handler = new SocketsHttpHandler
-        {
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-        };
+        var handler = OutboundHttp.CreateHandler(HostResolver.Members);
         if (security.Certificates is { } certificates)
         {
             // The node's certificate need not name the loopback address, so these settings don't check its host name.
             handler.SslOptions = certificates.ToItself();
+            LocalTls.UseForEachConnection(handler, certificates.ToItself);
         }
 
         return handler;

@@ -91,8 +91,10 @@ internal sealed class TraceExport : IDisposable
 
     private static HttpClient WithHappyEyeballs(HttpClient client)
     {
-        // HttpClientHandler does not expose this setting.
-        SocketsOf((HttpClientHandler)HandlerOf(client)).ConnectCallback = HappyEyeballs.OpenAsync;
+        // HttpClientHandler does not expose these settings.
+        var sockets = SocketsOf((HttpClientHandler)HandlerOf(client));
+        sockets.ConnectCallback = HappyEyeballs.Through(HostResolver.Services);
+        sockets.SslOptions.CertificateChainPolicy = LocalTls.Policy();
         return client;
     }
 

@@ -62,7 +62,7 @@ internal sealed record EtcdLogin
         {
             // gRPC without TLS does not get through an HTTP proxy.
             UseProxy = false,
-            ConnectCallback = HappyEyeballs.OpenAsync,
+            ConnectCallback = HappyEyeballs.Through(HostResolver.Members),
             ConnectTimeout = connectTimeout,
             EnableMultipleHttp2Connections = true,
             InitialHttp2StreamWindowSize = 1 << 20,

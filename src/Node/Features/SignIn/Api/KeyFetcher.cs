@@ -1,4 +1,3 @@
-using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -7,6 +6,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Outbound;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.SignIn;
 
@@ -32,7 +32,7 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
 {
     public const int MaxResponseLength = 256 << 10;
 
-    private readonly AddressGuard _guard = new(allowed, Dns.GetHostAddressesAsync);
+    private readonly AddressGuard _guard = new(allowed, HostResolver.Issuers.ResolveAsync);
 
     /// <summary>How long a fetch may take, including discovery.</summary>
     public static TimeSpan Timeout { get; } = TimeSpan.FromSeconds(5);
@@ -162,22 +162,9 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
 
     private SocketsHttpHandler CreateHandler(string? ca, CancellationToken limit)
     {
-        var handler = new SocketsHttpHandler
-        {
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ActivityHeadersPropagator = null,
-            ConnectCallback = (context, _) => _guard.ConnectAsync(context, time, limit),
-        };
-        handler.SslOptions.CertificateChainPolicy = new X509ChainPolicy
-        {
-            TrustMode = ca is null ? X509ChainTrustMode.System : X509ChainTrustMode.CustomRootTrust,
-            RevocationMode = X509RevocationMode.NoCheck,
-            // Downloads of intermediate certificates would go to addresses that bypass the allow list.
-            DisableCertificateDownloads = true,
-        };
-        handler.SslOptions.CertificateChainPolicy.CustomTrustStore.AddRange(ReadAuthorities(ca ?? ""));
+        var handler = OutboundHttp.CreateHandler((context, _) => _guard.ConnectAsync(context, time, limit));
+        handler.ActivityHeadersPropagator = null;
+        handler.SslOptions.CertificateChainPolicy = LocalTls.Policy(ca is null ? null : ReadAuthorities(ca));
         return handler;
     }
 

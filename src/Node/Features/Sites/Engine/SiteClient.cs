@@ -6,6 +6,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Outbound;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Sites;
@@ -138,29 +139,24 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
 
     public void Dispose() => _http.Dispose();
 
-    private static SocketsHttpHandler CreateHandler(NodeOptions options) =>
-        new()
+    private static SocketsHttpHandler CreateHandler(NodeOptions options)
+    {
+        var handler = OutboundHttp.CreateHandler(HostResolver.Sites);
+        // A request for the home site has its client's headers, which Kestrel has decoded as UTF-8.
+        handler.RequestHeaderEncodingSelector = static (_, _) => System.Text.Encoding.UTF8;
+        handler.UseCookies = true;
+        handler.ConnectTimeout = TimeSpan.FromSeconds(3);
+        // So that names are resolved and certificates are checked again.
+        handler.PooledConnectionLifetime = TimeSpan.FromMinutes(5);
+        var trust = new SiteTrust(options.SiteAuthorities, options.Tls?.Authorities);
+        handler.SslOptions = LocalTls.ClientOptions(trust.Accept);
+        if (options.Security.Certificates is { } own)
         {
-            UseProxy = false,
-            AllowAutoRedirect = false,
-            // A request for the home site has its client's headers, which Kestrel has decoded as UTF-8.
-            RequestHeaderEncodingSelector = static (_, _) => System.Text.Encoding.UTF8,
-            ConnectCallback = HappyEyeballs.OpenAsync,
-            ConnectTimeout = TimeSpan.FromSeconds(3),
-            // So that names are resolved and certificates are checked again.
-            PooledConnectionLifetime = TimeSpan.FromMinutes(5),
-            SslOptions =
-            {
-                RemoteCertificateValidationCallback = new SiteTrust(
-                    options.SiteAuthorities,
-                    options.Tls?.Authorities
-                ).Accept,
-                // Present this node's certificate, in the same way as when the node calls itself.
-                LocalCertificateSelectionCallback = options
-                    .Security.Certificates?.ToItself()
-                    .LocalCertificateSelectionCallback,
-            },
-        };
+            LocalTls.UseForEachConnection(handler, () => own.ToServer(trust.Accept));
+        }
+
+        return handler;
+    }
 
     /// <summary>Explains a response that is no page to the operator, with a remedy where there is one.</summary>
     private static LinkException ToLinkException(string self, string site, HttpResponseMessage response, byte[] body)

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Outbound;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 
@@ -24,26 +25,19 @@ internal sealed class WebhookSender : IDisposable
     /// <param name="resolve">Finds the addresses of a name; null for the system's resolver.</param>
     public WebhookSender(HostAllowList allowed, TimeProvider time, NameResolver? resolve = null)
     {
-        _guard = new AddressGuard(allowed, resolve ?? Dns.GetHostAddressesAsync);
+        _guard = new AddressGuard(allowed, resolve ?? HostResolver.Webhooks.ResolveAsync);
         _time = time;
-        _http = new HttpMessageInvoker(
-            new SocketsHttpHandler
-            {
-                UseProxy = false,
-                UseCookies = false,
-                AllowAutoRedirect = false,
-                // Send no trace headers to the receiver.
-                ActivityHeadersPropagator = null,
-                ConnectCallback = ConnectAsync,
-                ConnectTimeout = TimeSpan.FromSeconds(30),
-                // Renew connections, so that names are resolved and certificates are checked again.
-                PooledConnectionLifetime = TimeSpan.FromMinutes(2),
-                MaxConnectionsPerServer = 1,
-                MaxResponseDrainSize = 64 << 10,
-                // The next request waits for the socket while the rest of a response is read.
-                ResponseDrainTimeout = TimeSpan.FromMilliseconds(100),
-            }
-        );
+        var handler = OutboundHttp.CreateHandler(ConnectAsync);
+        // Send no trace headers to the receiver.
+        handler.ActivityHeadersPropagator = null;
+        handler.ConnectTimeout = TimeSpan.FromSeconds(30);
+        // Renew connections, so that names are resolved and certificates are checked again.
+        handler.PooledConnectionLifetime = TimeSpan.FromMinutes(2);
+        handler.MaxConnectionsPerServer = 1;
+        handler.MaxResponseDrainSize = 64 << 10;
+        // The next request waits for the socket while the rest of a response is read.
+        handler.ResponseDrainTimeout = TimeSpan.FromMilliseconds(100);
+        _http = new HttpMessageInvoker(handler);
     }
 
     /// <summary>Makes one attempt.</summary>
@@ -97,7 +91,8 @@ internal sealed class WebhookSender : IDisposable
         {
             HttpRequestError.NameResolutionError => "the receiver's name can't be resolved",
             HttpRequestError.SecureConnectionError =>
-                "TLS failed: the receiver does not support it, or its certificate is not trusted or not for this name",
+                "TLS failed: the receiver does not support it, or its certificate is not trusted or not for this name"
+                    + "; its certificate file must include the intermediate CAs, because the node downloads none",
             HttpRequestError.ConnectionError when failed.InnerException is SocketException socket =>
                 $"the node can't connect to the receiver: {socket.Message}",
             HttpRequestError.InvalidResponse or HttpRequestError.ConfigurationLimitExceeded =>
