@@ -180,6 +180,20 @@ internal sealed class ConfigurationStore
     }
 
     /// <summary>
+    /// Called before an entry is appended. Drops another history's configuration of the same index and term, which the
+    /// entry would put into effect. A node has such a one if <c>--rebuild</c> has taken it out of that history.
+    /// </summary>
+    /// <param name="actual">The entry's configuration; null if it is another kind of entry.</param>
+    public void DropForeign(IRaftLog log, long index, long term, ClusterConfiguration? actual)
+    {
+        // This runs for every entry, so the usual case neither locks nor allocates.
+        if (_known is [_, .., var last] && index <= last.Index)
+        {
+            DropDifferent(log, index, term, actual);
+        }
+    }
+
+    /// <summary>
     /// Stores a committed configuration that came from outside the log: with a snapshot, or when the node joined. It is
     /// on disk when this returns.
     /// </summary>
@@ -272,6 +286,18 @@ internal sealed class ConfigurationStore
         lock (_gate)
         {
             return _stored is not null && SmallFile.Restore(_disk, _path, _stored);
+        }
+    }
+
+    private void DropDifferent(IRaftLog log, long index, long term, ClusterConfiguration? actual)
+    {
+        lock (_gate)
+        {
+            var at = Array.FindIndex(_known, one => one.Index == index && one.Term == term);
+            if (at > 0 && !_known[at].Configuration.Equals(actual) && log.TermAt(index) != term)
+            {
+                Write([.. _known[..at], .. _known[(at + 1)..]]);
+            }
         }
     }
 

@@ -151,7 +151,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         SaveTerm(_votes.Term + 1, _self);
         _leaderTerm = _votes.Term;
-        _log.Append(_votes.Term, LogEntryKind.Empty, payload: default);
+        AppendEmpty(_votes.Term);
     }
 
     long IAuditTrail.LastEntryIndex => _log.LastIndex;
@@ -271,7 +271,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             }
 
             Volatile.Write(ref _leaderTerm, entry.Term);
-            return ValueTask.FromResult(_log.Append(entry.Term, LogEntryKind.Empty, payload: default));
+            return ValueTask.FromResult(AppendEmpty(entry.Term));
         }
     }
 
@@ -431,15 +431,23 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         return last.Term > term || (last.Term == term && last.Index >= lastIndex);
     }
 
+    private long AppendEmpty(long term)
+    {
+        _configurations.DropForeign(_log, _log.LastIndex + 1, term, actual: null);
+        return _log.Append(term, LogEntryKind.Empty, payload: default);
+    }
+
     /// <summary>
     /// Stores a configuration in its own file before its entry is appended, so that the node knows its members at
     /// startup without reading the log.
     /// </summary>
     private void StoreIfConfiguration(long index, long term, LogEntryKind kind, ReadOnlyMemory<byte> payload)
     {
-        if (kind == LogEntryKind.Configuration)
+        var configuration = kind == LogEntryKind.Configuration ? ConfigurationCodec.Decode(payload.Span) : null;
+        _configurations.DropForeign(_log, index, term, configuration);
+        if (configuration is not null)
         {
-            _configurations.StorePending(new ConfigurationAt(index, term, ConfigurationCodec.Decode(payload.Span)));
+            _configurations.StorePending(new ConfigurationAt(index, term, configuration));
         }
     }
 

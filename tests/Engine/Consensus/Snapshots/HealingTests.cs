@@ -158,6 +158,25 @@ public sealed class HealingTests
         Assert.Equal(ConfigurationAt.Initial(initial), storage.Newest);
     }
 
+    [Fact]
+    public async Task Entry_does_not_revive_the_members_of_another_history()
+    {
+        await using var cluster = await StartAsync();
+        var applied = cluster.Rows("n2").Applied;
+        await cluster.StopAsync("n2");
+        await using (var storage = await NodeStorage.OpenAsync(cluster.FolderOf("n2"), cluster.Members, rebuild: true))
+        {
+            // The other history has a change of the members where the cluster has a write.
+            var foreign = ClusterConfiguration.Initial([.. cluster.Members.Take(2)]);
+            storage.Configurations.StorePending(new(applied.Index, applied.Term, foreign));
+        }
+
+        await cluster.StartAsync("n2");
+
+        await cluster["n2"].WaitForAppliedAsync(applied.Index, Cancellation);
+        Assert.Equal(cluster["n1"].Core.Callers.Newest, cluster["n2"].Core.Callers.Newest);
+    }
+
     [Theory, InlineData("store/CURRENT"), InlineData(Segment)]
     public async Task Rebuild_that_no_leader_has_served_ends_when_the_file_is_back(string file)
     {
