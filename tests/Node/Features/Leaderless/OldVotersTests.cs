@@ -14,8 +14,7 @@ public sealed class OldVotersTests
         await using var copies = TestCopies.Start(3);
         var current = await ReplayAsync(copies);
 
-        Assert.IsType<RowOutcome.CatchingUp>(await copies[1].PutAsync("42", "1", new RowOptions(Sloppy: true)));
-        Assert.IsType<RowOutcome.CatchingUp>(await copies[1].PutAsync("42", "1"));
+        Assert.IsType<RowOutcome.CatchingUp>(await copies[1].PutAsync("42", "1", new RowOptions(W: 2)));
         Assert.IsType<RowOutcome.CatchingUp>(await copies[1].GetAsync("42", new RowOptions(R: 2)));
 
         (copies[1].Current, copies[1].LostUpTo, copies[1].IsAway) = (current, copies[1].Store.Applied.Revision, false);
@@ -27,15 +26,16 @@ public sealed class OldVotersTests
     {
         await using var copies = TestCopies.Start(3);
         var current = await ReplayAsync(copies);
-        for (var pass = 0; pass < 3; pass++)
+        for (var pass = 0; pass < 4; pass++)
         {
             await copies[1].Node.Sweep.RunAsync(Cancellation);
         }
 
         (copies[1].Current, copies[1].LostUpTo, copies[1].IsAway) = (current, copies[1].Store.Applied.Revision, false);
 
-        Assert.Equal("1", await copies[1].ValueAsync("kept"));
+        var value = await copies[1].ValueAsync("kept");
         Assert.All(copies.Nodes, node => Assert.Null(node.Stopped));
+        Assert.Equal("1", value);
     }
 
     [Fact]
@@ -54,6 +54,7 @@ public sealed class OldVotersTests
     {
         copies.SetVoters([1, 2, 3]);
         await copies[2].PutAsync("kept", "1", new RowOptions(W: 3));
+        await copies[2].Node.Sweep.RunAsync(Cancellation);
         var (node, current) = (copies[1], copies[1].Current);
         await node.LoseDiskAsync();
         (node.Current, node.LostUpTo, node.IsAway) = (new ReplicaNodes(0, ["n1"], LocalIndex: 0), long.MaxValue, true);

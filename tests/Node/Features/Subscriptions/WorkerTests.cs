@@ -170,11 +170,14 @@ public sealed class WorkerTests
         await using var node = await TestNode.LeaderAsync();
         await node.SubscribeAsync();
         await node.PutAsync("a", "1");
+        await node.StatusAsync();
         node.Consensus.Answer = _ => new Proposal.Overloaded();
 
-        await node.ExpectAsync(504, "POST", $"{TestWorker.Path}/take", null, "Raft-Wait: 200ms");
+        var failed = await node.SendAsync("POST", $"{TestWorker.Path}/take", null, "Raft-Wait: 200ms");
         node.Consensus.Answer = null;
 
+        // 503 if the time was up before the first claim.
+        Assert.InRange(failed.Status, 503, 504);
         Assert.Equal("1", Assert.Single((await node.TakeAsync()).Events).Text("attempt"));
     }
 
