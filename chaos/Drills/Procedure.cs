@@ -16,9 +16,16 @@ internal sealed record Procedure(string Name, string[] Sections, Func<Drill, Tas
 
     /// <summary>The pages whose commands must all be drilled, or say why they are not.</summary>
     public static IReadOnlyList<string> Pages { get; } =
-    ["members.md", "autopilot.md", "upgrade.md", "leaderless-repair.md"];
+    ["members.md", "autopilot.md", "upgrade.md", "leaderless-repair.md", "backup.md", "archive.md", "damage.md"];
 
-    public static IReadOnlyList<Procedure> All { get; } = [.. MemberProcedures.All];
+    public static IReadOnlyList<Procedure> All { get; } =
+    [
+        .. MemberProcedures.All,
+        .. BackupProcedures.All,
+        .. ArchiveProcedures.All,
+        .. RecoveryProcedures.All,
+        .. DamageProcedures.All,
+    ];
 
     /// <summary>Whether its cluster is created by the previous release. Such a procedure can only begin a chain.</summary>
     public bool StartsOnPreviousRelease { get; init; }
