@@ -19,6 +19,9 @@ internal sealed class Access(Drill drill) : IDisposable
     /// <summary>The name of the token with which read replicas join.</summary>
     public const string ReplicaToken = "replicas";
 
+    /// <summary>The options with which <c>raftctl</c> can ask every node, even on a busy machine.</summary>
+    public const string AsOperator = $"--token-file {OperatorToken}-token --timeout 1m";
+
     private readonly ECDsa _signingKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
     private readonly List<string> _denied = [];
 
@@ -33,7 +36,7 @@ internal sealed class Access(Drill drill) : IDisposable
 
     public string TokenFor(Host host) => host.Role == HostRole.Replica ? Valid[OperatorToken] : AdminToken;
 
-    /// <summary>Creates a token, or gives it a new secret.</summary>
+    /// <summary>Creates a token, or gives it a new secret. The operator keeps it in the file <c>NAME-token</c>.</summary>
     /// <returns>The secret.</returns>
     public async Task<string> CreateAsync(string name, string role)
     {
@@ -53,7 +56,9 @@ internal sealed class Access(Drill drill) : IDisposable
             }
         );
         Bar(name);
-        return Valid[name] = made!.Json.GetProperty("token").GetString()!;
+        Valid[name] = made!.Json.GetProperty("token").GetString()!;
+        drill.Operator.Write($"{name}-token", Valid[name]);
+        return Valid[name];
     }
 
     public async Task RevokeAsync(string name)

@@ -1,4 +1,6 @@
 using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
@@ -33,12 +35,15 @@ internal sealed class Api : IDisposable
             new SocketsHttpHandler
             {
                 UseProxy = false,
+
+                // A handshake costs more than all the requests that follow it.
+                MaxConnectionsPerServer = 2,
                 AllowAutoRedirect = false,
                 SslOptions = { RemoteCertificateValidationCallback = IsTrusted },
             }
         )
         {
-            Timeout = TimeSpan.FromSeconds(15),
+            Timeout = TimeSpan.FromSeconds(30),
         };
     }
 
@@ -78,6 +83,25 @@ internal sealed class Api : IDisposable
         }
     }
 
+    /// <summary>The certificate that a node presents to a new connection, as PEM; or why there is none.</summary>
+    public async Task<string> CertificateOfAsync(Host host)
+    {
+        try
+        {
+            using var socket = new TcpClient();
+            await socket.ConnectAsync(host.Address, new Uri(host.Url).Port);
+            await using var tls = new SslStream(socket.GetStream(), leaveInnerStreamOpen: false, IsTrusted);
+            await tls.AuthenticateAsClientAsync(
+                new SslClientAuthenticationOptions { TargetHost = host.Address, AllowTlsResume = false }
+            );
+            return ((X509Certificate2)tls.RemoteCertificate!).ExportCertificatePem();
+        }
+        catch (Exception failed) when (failed is SocketException or IOException or AuthenticationException)
+        {
+            return failed.Message;
+        }
+    }
+
     public void Dispose() => _client.Dispose();
 
     private bool IsTrusted(object sender, X509Certificate? certificate, X509Chain? system, SslPolicyErrors errors)
@@ -86,6 +110,7 @@ internal sealed class Api : IDisposable
         chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
         chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
         chain.ChainPolicy.CustomTrustStore.ImportFromPem(_drill.Operator.Read(Access.CaFile));
+        chain.ChainPolicy.CustomTrustStore.ImportFromPem(_drill.Operator.Read(OtherSite.CaFile));
         return !errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch)
             && certificate is X509Certificate2 presented
             && chain.Build(presented);

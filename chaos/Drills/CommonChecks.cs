@@ -31,8 +31,11 @@ internal static class CommonChecks
             })
         );
         await CheckShapeAsync(drill);
+        await drill.OtherSite.CheckAsync();
         await drill.RedundantAsync();
-        await CheckDoctorAsync(drill);
+
+        // A finding may take a moment to end, such as a broken link to a node that has just come back.
+        await drill.UntilAsync("raftctl doctor has no warning", () => AskDoctorAsync(drill));
         await LoseDiskAsync(drill);
     }
 
@@ -61,6 +64,7 @@ internal static class CommonChecks
             !drill.Voters.Select(voter => voter.Zone).Order(StringComparer.Ordinal).SequenceEqual(Drill.Zones)
             || drill.Hosts.Count(host => host.Role == HostRole.Learner) != 1
             || drill.Hosts.Count(host => host.Role == HostRole.Replica) != 1
+            || drill.Hosts.Any(host => host.Role == HostRole.Spare)
         )
         {
             throw new HarnessException("a procedure must leave a voter in each zone, one learner and one read replica");
@@ -71,22 +75,11 @@ internal static class CommonChecks
         await drill.SettledAsync();
     }
 
-    /// <summary>A finding may take a moment to end, such as a broken link to a node that has just come back.</summary>
-    private static async Task CheckDoctorAsync(Drill drill)
+    private static async Task<string?> AskDoctorAsync(Drill drill)
     {
-        drill.Operator.Write("operator-token", drill.Access.Valid[Access.OperatorToken]);
-        await drill.UntilAsync(
-            "raftctl doctor has no warning",
-            async () =>
-            {
-                var doctor = await drill.Operator.RunAsync(
-                    "raftctl doctor --token-file operator-token",
-                    exitCode: null
-                );
-                await Task.Delay(TimeSpan.FromSeconds(doctor.ExitCode == 0 ? 0 : 1));
-                return doctor.ExitCode == 0 ? null : doctor.All;
-            }
-        );
+        var doctor = await drill.Operator.RunAsync($"raftctl doctor {Access.AsOperator}", exitCode: null);
+        await Task.Delay(TimeSpan.FromSeconds(doctor.ExitCode == 0 ? 0 : 1));
+        return doctor.ExitCode == 0 ? null : doctor.All;
     }
 
     /// <summary>
@@ -115,8 +108,7 @@ internal static class CommonChecks
             await victim.ExitsAsync(3);
         }
 
-        _ = drill.Page("members.md#replacing-a-dead-node").Says("use `--join` instead of `--members`");
-        victim.Start(victim.Unit.Without("--members").With(drill.JoinOption(victim)));
+        drill.Rejoin(victim);
         await drill.ReadyAsync(drill.Hosts);
         await drill.Rows.CheckReplicaAsync(victim);
         await drill.SettledAsync();

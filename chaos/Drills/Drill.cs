@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
+using System.Net.NetworkInformation;
 using System.Text.Json;
 using RaftCluster.Chaos.Cluster;
 
@@ -12,7 +13,7 @@ internal sealed class Drill : IDisposable
     /// <summary>The options that only make a drill quick, and its moves slow.</summary>
     private static readonly Dictionary<string, string> _settings = new()
     {
-        ["election-timeout"] = "1s",
+        ["election-timeout"] = "1500ms",
         ["heartbeat-interval"] = "200ms",
         ["move-rate"] = "64KiB",
     };
@@ -25,7 +26,7 @@ internal sealed class Drill : IDisposable
     };
 
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
-    private static readonly TimeSpan _pace = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _pace = TimeSpan.FromMilliseconds(200);
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly ConcurrentDictionary<string, bool> _run = [];
@@ -45,7 +46,7 @@ internal sealed class Drill : IDisposable
         (Folder, _manual, Chance, Current) = (folder, manual, new Random(seed), current);
         Operator = new Host(this, 250, "operator", HostRole.Workstation, "") { Release = first };
         Sandbox.CreateDirectory(Operator.PathOf("tmp"));
-        (Api, Access, Rows) = (new Api(this), new Access(this), new Ledger(this));
+        (Api, Access, Rows, OtherSite) = (new Api(this), new Access(this), new Ledger(this), new OtherSite(this));
     }
 
     public static IReadOnlyList<string> Zones { get; } = ["a", "b", "c"];
@@ -64,6 +65,8 @@ internal sealed class Drill : IDisposable
     public Access Access { get; }
 
     public Ledger Rows { get; }
+
+    public OtherSite OtherSite { get; }
 
     /// <summary>The hosts in service, running or not. After a procedure, exactly these must be the members.</summary>
     public IReadOnlyList<Host> Hosts => _hosts;
@@ -102,9 +105,13 @@ internal sealed class Drill : IDisposable
 
         Array.ForEach(["tmp", "/data", "/mnt", "/var/lib"], path => Sandbox.CreateDirectory(host.PathOf(path)));
         await Access.ProvisionAsync(host);
+        OtherSite.Provision(host);
         _hosts = [.. _hosts, host];
         return host;
     }
+
+    /// <summary>Returns an address that no host has had.</summary>
+    public string NewAddress() => $"10.0.0.{++_machines}";
 
     /// <summary>Kills the nodes of hosts, and takes them out of service. Their files stay.</summary>
     public async Task RetireAsync(params IReadOnlyList<Host> hosts)
@@ -125,6 +132,21 @@ internal sealed class Drill : IDisposable
                     + $"--http {host.Url} --peer {host.Peer} {JoinOption(host)} {host.Protection}"
             )
         );
+
+    /// <summary>Starts a member that has a new, empty disk.</summary>
+    public void Rejoin(Host host)
+    {
+        _ = Page("members.md#replacing-a-dead-node").Says("use `--join` instead of `--members`");
+        host.Start(host.Unit.Without("--members").With(JoinOption(host)));
+    }
+
+    /// <summary>Changes every unit file, and restarts all nodes at once, which is quicker than one by one.</summary>
+    public async Task RestartAllAsync(Func<ShellCommand, ShellCommand> change)
+    {
+        await Task.WhenAll(_hosts.Select(host => host.StopAsync()));
+        Array.ForEach(_hosts, host => host.Start(change(host.Unit)));
+        await ReadyAsync(_hosts);
+    }
 
     /// <summary>Adds new machines for whatever is missing of three voters, the learner and the read replica.</summary>
     public async Task CompleteAsync()
@@ -155,7 +177,7 @@ internal sealed class Drill : IDisposable
                     {
                         DrillException.ThrowUnless(host.IsUp, $"{host} does not run: {host.Node?.End}");
                         var ready = await Api.GetAsync(host, "/readyz");
-                        if (ready.Status == 0)
+                        if (ready.Status == 0 && Listens(host))
                         {
                             await Access.CheckStrangersAsync(host);
                         }
@@ -302,6 +324,12 @@ internal sealed class Drill : IDisposable
         Api.Dispose();
         Access.Dispose();
     }
+
+    private static bool Listens(Host host) =>
+        IPGlobalProperties
+            .GetIPGlobalProperties()
+            .GetActiveTcpListeners()
+            .Any(socket => $"https://{socket}" == host.Url);
 
     private static string AsMember(Host host) =>
         $"{host.Id} {(host.Role == HostRole.Voter ? "voter" : "learner")} {host.Url}";

@@ -11,6 +11,8 @@ internal static class Founding
         var (security, members) = (drill.Page("security.md#in-five-commands"), drill.Page(Section));
         _ = await drill.Operator.RunAsync(security["raftctl cert ca"]);
         _ = await drill.Operator.RunAsync(security["(umask"]);
+        Supervisor.InstallStandIns();
+        await drill.OtherSite.StartAsync();
         var voters = new List<Host>();
         foreach (var zone in Drill.Zones)
         {
@@ -38,6 +40,7 @@ internal static class Founding
         _ = drill.Access.SignIn("ada");
         _ = drill.Access.SignIn("eve");
         await drill.Access.DenyAsync("eve");
+        await drill.OtherSite.ShareAsync();
         await drill.Rows.CreateAsync();
         await drill.SettledAsync();
         await drill.RedundantAsync();

@@ -13,7 +13,10 @@ internal enum HostRole
 
     Replica,
 
-    /// <summary>It runs no node.</summary>
+    /// <summary>Any other learner. A procedure leaves none.</summary>
+    Spare,
+
+    /// <summary>It runs no node of the cluster.</summary>
     Workstation,
 }
 
@@ -146,6 +149,19 @@ internal sealed partial class Host(Drill drill, int number, string id, HostRole 
 
         static bool IsOption(string name) => name.StartsWith("RAFT_", StringComparison.Ordinal);
     }
+
+    /// <summary>Repeats a command while the cluster says "not yet".</summary>
+    public Task RepeatAsync(ShellCommand command) =>
+        drill.UntilAsync(
+            $"'{command}' succeeds",
+            async () =>
+            {
+                var answer = await RunAsync(command with { ExitCode = null });
+                DrillException.ThrowUnless(answer.ExitCode != 2, $"'{command}' is not a valid command: {answer.All}");
+                await Task.Delay(TimeSpan.FromMilliseconds(answer.ExitCode == 0 ? 0 : 400));
+                return answer.ExitCode == 0 ? null : answer.All;
+            }
+        );
 
     /// <summary>Starts its node, and does not wait for it.</summary>
     /// <param name="unit">The new <see cref="Unit"/>; null to keep it.</param>

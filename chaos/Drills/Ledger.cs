@@ -17,6 +17,9 @@ internal sealed class Ledger(Drill drill)
     /// <summary>The prefix of all its keys.</summary>
     public const string Prefix = "drill-";
 
+    /// <summary>The usual size of the large rows.</summary>
+    public const int RowBytes = 6_000;
+
     private const int Absent = 0;
 
     private static readonly Dictionary<string, string> _definitions = new()
@@ -45,13 +48,13 @@ internal sealed class Ledger(Drill drill)
             _ = await drill.Api.RequireAsync("POST", $"/v1/tables/{table}/ensure", definition);
         }
 
-        await WeighAsync(rowBytes: 4_000);
+        await WeighAsync(RowBytes);
         await WriteAsync();
     }
 
-    /// <summary>Writes the 24 large rows of the sharded table, whose size decides how long a move takes.</summary>
+    /// <summary>Writes the 16 large rows of the sharded table, whose size decides how long a move takes.</summary>
     public Task WeighAsync(int rowBytes) =>
-        Task.WhenAll(Enumerable.Range(0, 24).Select(at => PutAsync(Sharded, $"{Prefix}large{at}", rowBytes)));
+        Task.WhenAll(Enumerable.Range(0, 16).Select(at => PutAsync(Sharded, $"{Prefix}large{at}", rowBytes)));
 
     /// <summary>Inserts, updates and deletes rows in some tables, by default all, until that is acknowledged.</summary>
     public Task WriteAsync(params IReadOnlyList<string> tables) =>
@@ -181,7 +184,7 @@ internal sealed class Ledger(Drill drill)
             var key = $"{Prefix}{number}";
             var reply = await drill.Api.SendAsync(drill.AnyVoter, "PUT", PathOf(table, key), $$"""{"n":{{number}}}""");
             Add(new(table, key, reply.IsOk ? [number] : [number, Absent]));
-            await Until.PassedAsync(TimeSpan.FromMilliseconds(150), end);
+            await Until.PassedAsync(TimeSpan.FromMilliseconds(250), end);
         }
     }
 

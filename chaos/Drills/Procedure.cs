@@ -21,6 +21,10 @@ internal sealed record Procedure(string Name, string[] Sections, Func<Drill, Tas
     public static IReadOnlyList<Procedure> All { get; } =
     [
         .. MemberProcedures.All,
+        .. AutopilotProcedures.All,
+        .. UpgradeProcedures.All,
+        .. LeaderlessProcedures.All,
+        .. RotationProcedures.All,
         .. BackupProcedures.All,
         .. ArchiveProcedures.All,
         .. RecoveryProcedures.All,

@@ -1,4 +1,7 @@
-"""Takes a release's files from the repository's history, builds them, and runs its xUnit tests."""
+"""Takes a release's files from the repository's history, builds them, and runs its xUnit tests.
+
+As a program, it builds the node and raftctl of the newest release, and prints that checkout's directory.
+"""
 
 import os
 import subprocess
@@ -9,7 +12,7 @@ from pathlib import Path
 from typing import Any, NoReturn
 from xml.etree import ElementTree
 
-from cluster import COMMITS, ROOT
+from cluster import COMMITS, NEWEST, ROOT
 
 # The outcome of each case of each test: PASS, SKIP or the message of a failure.
 Results = dict[str, list[str]]
@@ -76,3 +79,7 @@ def run_xunit(command: list[Any], directory: Path, environment: dict[str, str]) 
 
 def failures(results: Results) -> dict[str, str]:
     return {name: outcome for name, found in results.items() for outcome in found if outcome not in (PASS, SKIP)}
+
+
+if __name__ == "__main__":
+    print(build(NEWEST, "Cli"))
