@@ -1,6 +1,8 @@
 using System.Collections;
+using System.Collections.Specialized;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
@@ -17,58 +19,25 @@ internal static class ReadOnlyMembers
     private const BindingFlags Declared =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
-    /// <summary>Whether the serializer writes the member, and skips it when it reads, unasked.</summary>
-    internal static bool IsSkipped(JsonPropertyInfo property) =>
-        property is { Get: not null, Set: null, AssociatedParameter: null }
-        && (property.AttributeProvider as System.Reflection.MemberInfo)
-            ?.GetCustomAttribute<JsonIgnoreAttribute>()
-            ?.Condition
-            is not JsonIgnoreCondition.WhenReading;
-
-    /// <summary>Null for a computed property.</summary>
+    /// <summary>Null for a member that needs none, such as a computed property.</summary>
     /// <exception cref="NotSupportedException">The member has data that can't be read back.</exception>
     internal static Action<object, object?>? SetterOf(JsonPropertyInfo property) =>
         property.AttributeProvider switch
         {
+            _ when property.AssociatedParameter is not null || ReadBack.IsOnlyWritten(property) => null,
             PropertyInfo { SetMethod: not null } settable => settable.SetValue,
             PropertyInfo getOnly when FieldBehind(getOnly) is { } field => SetterOf(property, field),
             FieldInfo field => SetterOf(property, field),
             _ => null,
         };
 
-    /// <summary>Whether the type has a field that is neither public nor that of a public automatic property.</summary>
-    internal static bool HasPrivateData(Type? type) =>
-        type is not null
-        && (
-            type.GetFields(Declared)
-                .Where(static field => !field.IsPublic)
-                .ExceptBy(type.GetProperties().Select(BackingFieldOf), static field => field.Name)
-                .Any() || HasPrivateData(type.BaseType)
-        );
-
-    /// <summary>Rejects a member that the serializer would write, but could never read.</summary>
-    internal static void RejectWrapper(JsonPropertyInfo property)
-    {
-        if (IsWrapper(property.PropertyType) && (property.Set is not null || property.AssociatedParameter is not null))
-        {
-            throw Unreadable(property.DeclaringType, property.Name);
-        }
-    }
-
-    internal static NotSupportedException Unreadable(Type type, string property) =>
-        new(
-            $"{type.Name}'s property '{property}' can't be read back from a row. Let it return a private field "
-                + "unchanged, as in 'IReadOnlyList<T> Tags => _tags'. Or mark it [JsonIgnore], and any field that has "
-                + "its data [JsonInclude]."
-        );
-
-    private static string BackingFieldOf(PropertyInfo property) => $"<{property.Name}>k__BackingField";
-
     /// <summary>Null if the property is computed, or only a second name of another member.</summary>
     private static FieldInfo? FieldBehind(PropertyInfo property)
     {
         var type = property.DeclaringType!;
-        var field = type.GetField(BackingFieldOf(property), Declared) ?? FieldReturnedBy(property);
+        var field = property.GetMethod!.IsDefined(typeof(CompilerGeneratedAttribute))
+            ? type.GetField($"<{property.Name}>k__BackingField", Declared)
+            : FieldReturnedBy(property);
         var isOwn =
             field is { IsPublic: false }
             && !field.IsDefined(typeof(JsonIncludeAttribute))
@@ -118,57 +87,58 @@ internal static class ReadOnlyMembers
 
     private static Action<object, object?> SetterOf(JsonPropertyInfo property, FieldInfo field)
     {
-        var type = property.PropertyType;
-        var collection = MutableCollectionOf(field.FieldType);
+        if (MutableCollectionOf(field.FieldType) is { } collection)
+        {
+            return (owner, value) => field.SetValue(owner, Copy(value, field, field.GetValue(owner), collection));
+        }
 
         // A read-only view may show another field, which the type's own methods change.
-        if (collection is null && type.IsAbstract)
-        {
-            throw Unreadable(property.DeclaringType, property.Name);
-        }
-
-        // An initializer may name a static collection, which all rows would then share.
-        var statics = field.DeclaringType!.GetFields(
-            BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic
-        );
-        return (owner, value) =>
-        {
-            if (
-                collection is not null
-                && field.GetValue(owner) is { } target
-                && !Array.Exists(statics, one => ReferenceEquals(one.GetValue(null), target))
-            )
-            {
-                Fill(target, collection, value as IEnumerable);
-            }
-            else if (value is not null)
-            {
-                field.SetValue(owner, value);
-            }
-        };
+        return property.PropertyType.IsAbstract && property.PropertyType.IsAssignableTo(typeof(IEnumerable))
+            ? throw ReadBack.Unreadable(property.DeclaringType, property.Name)
+            : field.SetValue;
     }
 
-    /// <summary>The instance stays, because it may have a comparer, or be observed.</summary>
-    private static void Fill(object target, Type collection, IEnumerable? elements)
+    /// <summary>
+    /// Puts stored elements into a collection with the type and comparer of the field's initial one. An initializer may
+    /// name a collection that other objects share, so that one is filled itself only if its owner may observe it.
+    /// </summary>
+    private static object? Copy(object? elements, FieldInfo field, object? initial, Type collection)
     {
-        var add = collection.GetMethod(nameof(ICollection<>.Add))!;
-        _ = collection.GetMethod(nameof(ICollection<>.Clear))!.Invoke(target, parameters: null);
-        foreach (var element in elements ?? Array.Empty<object>())
+        if (initial is null && (elements is null || field.FieldType.IsInstanceOfType(elements)))
         {
-            _ = add.Invoke(target, [element]);
+            return elements;
         }
+
+        var type = initial?.GetType() ?? field.FieldType;
+        if (MutableCollectionOf(type) is null)
+        {
+            return elements ?? initial;
+        }
+
+        var copy = initial is INotifyCollectionChanged ? initial : CreateLike(initial, type);
+        _ = collection.GetMethod(nameof(ICollection<>.Clear))!.Invoke(copy, parameters: null);
+        var add = collection.GetMethod(nameof(ICollection<>.Add))!;
+        foreach (var element in elements as IEnumerable ?? Array.Empty<object>())
+        {
+            _ = add.Invoke(copy, [element]);
+        }
+
+        return copy;
     }
+
+    private static object? CreateLike(object? initial, Type type) =>
+        initial is not null
+        && type.GetProperty("Comparer") is { } comparer
+        && type.GetConstructor([comparer.PropertyType]) is { } withComparer
+            ? withComparer.Invoke([comparer.GetValue(initial)])
+            : Activator.CreateInstance(type, nonPublic: true);
 
     /// <summary>The type's <see cref="ICollection{T}"/>; null if it has none that can be filled.</summary>
     private static Type? MutableCollectionOf(Type type) =>
-        type is { IsArray: true } or { Namespace: "System.Collections.Immutable" } || IsWrapper(type)
+        type is { IsArray: true } or { Namespace: "System.Collections.Immutable" }
+        || type.Name.StartsWith("ReadOnly", StringComparison.Ordinal)
             ? null
             : type.GetInterfaces()
                 .Append(type)
                 .FirstOrDefault(one => one.IsGenericType && one.GetGenericTypeDefinition() == typeof(ICollection<>));
-
-    /// <summary>The serializer can't create these.</summary>
-    private static bool IsWrapper(Type type) =>
-        type.Namespace == "System.Collections.ObjectModel"
-        && type.Name.StartsWith("ReadOnly", StringComparison.Ordinal);
 }

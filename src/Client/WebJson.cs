@@ -11,8 +11,6 @@ internal static class WebJson
 {
     internal const string UsesReflection = "It reads rows by reflection. Use the overload that takes a JsonTypeInfo.";
 
-    private static JsonSerializerOptions? _forRows;
-
     /// <summary>With exactly the web defaults, as subscriptions have always read their events.</summary>
     internal static JsonTypeInfo<T> TypeOf<T>() => TypeIn<T>(static () => JsonSerializerOptions.Web);
 
@@ -20,22 +18,23 @@ internal static class WebJson
     /// For rows that are read, changed and written back. The web defaults alone would skip public fields, and never
     /// read a property without a public setter, so that an update would overwrite its value.
     /// </summary>
-    internal static JsonTypeInfo<T> RowTypeOf<T>() =>
-        TypeIn<T>(static () =>
-        {
-            if (_forRows is null)
-            {
-                var options = new JsonSerializerOptions(JsonSerializerDefaults.Web)
-                {
-                    IncludeFields = true,
-                    TypeInfoResolver = new DefaultJsonTypeInfoResolver { Modifiers = { KeepAllData } },
-                };
-                options.MakeReadOnly();
-                _forRows = options;
-            }
+    internal static JsonTypeInfo<T> RowTypeOf<T>() => TypeIn<T>(RowOptions);
 
-            return _forRows;
-        });
+    private static JsonSerializerOptions RowOptions()
+    {
+        if (ReadBack.CheckedOptions is null)
+        {
+            var options = new JsonSerializerOptions(JsonSerializerDefaults.Web)
+            {
+                IncludeFields = true,
+                TypeInfoResolver = new DefaultJsonTypeInfoResolver { Modifiers = { KeepAllData } },
+            };
+            options.MakeReadOnly();
+            ReadBack.Register(options);
+        }
+
+        return ReadBack.CheckedOptions!;
+    }
 
     private static JsonTypeInfo<T> TypeIn<T>(Func<JsonSerializerOptions> options) =>
         JsonSerializer.IsReflectionEnabledByDefault
@@ -48,25 +47,14 @@ internal static class WebJson
 
     private static void KeepAllData(JsonTypeInfo type)
     {
-        foreach (var property in type.Properties.Where(ReadOnlyMembers.IsSkipped))
+        foreach (var property in type.Properties.Where(static one => one is { Get: not null, Set: null }))
         {
             property.Set = ReadOnlyMembers.SetterOf(property);
-        }
-
-        foreach (var property in type.Properties.Where(static one => one.CustomConverter is null))
-        {
-            ReadOnlyMembers.RejectWrapper(property);
         }
 
         if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })
         {
             type.OnSerializing += value => RejectDerived(type, value.GetType());
-        }
-
-        string[] computed = [.. type.Properties.Where(ReadOnlyMembers.IsSkipped).Select(static one => one.Name)];
-        if (computed.Length > 0 && ReadOnlyMembers.HasPrivateData(type.Type))
-        {
-            type.OnSerializing += value => ComputedProperties.RejectLoss(type, computed, value);
         }
     }
 

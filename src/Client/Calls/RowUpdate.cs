@@ -110,7 +110,7 @@ internal static class RowUpdate
     {
         var values = versions.ConvertAll(version => version.Deserialize(type)!);
         var before = values.ConvertAll(value => Columns(value, type));
-        var merged = merge(values);
+        var merged = ReadBack.Checked(merge(values), type);
         var after = Columns(merged, type);
         var baseVersion = Math.Max(0, before.FindIndex(one => JsonNode.DeepEquals(one, after)));
         return MergePatch.Bytes(

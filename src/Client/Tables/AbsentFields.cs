@@ -108,6 +108,7 @@ internal static class AbsentFields
         return property.IsRequired
             || (
                 isTime
+                && (property.Set is not null || property.AssociatedParameter is not null)
                 && value?.ToJsonString() is ['"', _, _, _, _, '-', ..] time
                 && time[1..5] is not ("0001" or "1970" or "9999")
             );

@@ -15,9 +15,11 @@ namespace RaftCluster.Client;
 public sealed class PatchBuilder<T>
 {
     private readonly JsonTypeInfo<T> _type;
+    private readonly bool _readsBack;
     private readonly List<string> _steps = [];
 
-    internal PatchBuilder(JsonTypeInfo<T> type) => _type = TypedJson.Explicit(type);
+    internal PatchBuilder(JsonTypeInfo<T> type) =>
+        (_type, _readsBack) = (TypedJson.Explicit(type), ReadBack.Applies(type));
 
     /// <summary>
     /// Replaces the whole value at a path. It creates parent objects, unless one is abstract or has required
@@ -29,7 +31,7 @@ public sealed class PatchBuilder<T>
     public PatchBuilder<T> Set<TValue>(Expression<Func<T, TValue>> path, TValue value)
     {
         var target = new PatchPath(path, _type);
-        JsonObject step = new() { ["op"] = "set", ["value"] = JsonNode.Parse(target.Serialize(value)) };
+        JsonObject step = new() { ["op"] = "set", ["value"] = JsonNode.Parse(target.Serialize(value, _readsBack)) };
         if (target.RequiresParent)
         {
             step["requireParent"] = true;

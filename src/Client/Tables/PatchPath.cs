@@ -42,7 +42,7 @@ internal sealed class PatchPath
         _isRequired ? throw Invalid("a required property can be set, but not removed") : this;
 
     /// <summary>Serializes a value as it would be at this place in a whole row.</summary>
-    internal byte[] Serialize<TValue>(TValue value)
+    internal byte[] Serialize<TValue>(TValue value, bool readsBack)
     {
         var typed = value is int number && _converter is null ? Narrow(number) : (object?)value;
         var fits = typed is null
@@ -69,7 +69,13 @@ internal sealed class PatchPath
             _numbers is { } numbers && (_shape.Element.Type ?? _shape.Type)?.Kind is JsonTypeInfoKind.None
                 ? new JsonSerializerOptions(_options) { NumberHandling = numbers }
                 : _options;
-        return JsonSerializer.SerializeToUtf8Bytes(typed, options.GetTypeInfo(_declared));
+        var type = options.GetTypeInfo(_declared);
+        if (readsBack)
+        {
+            ReadBack.Check(typed, type);
+        }
+
+        return JsonSerializer.SerializeToUtf8Bytes(typed, type);
     }
 
     // The compiler widens a path to a short or a byte if the value is a literal.

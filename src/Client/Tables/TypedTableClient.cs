@@ -352,5 +352,5 @@ public class TableClient<T>
         }
     }
 
-    private byte[] Json(T value) => JsonSerializer.SerializeToUtf8Bytes(value, _type);
+    private byte[] Json(T value) => JsonSerializer.SerializeToUtf8Bytes(ReadBack.Checked(value, _type), _type);
 }

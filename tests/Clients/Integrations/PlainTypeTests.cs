@@ -78,8 +78,40 @@ public sealed class PlainTypeTests : AccountTests
     {
         var failed = Assert.Throws<NotSupportedException>(() => Client.Table<Shelf>("t"));
 
-        Assert.Contains("'books'", failed.Message, StringComparison.Ordinal);
-        Assert.Throws<NotSupportedException>(() => Client.Table<Crate>("t"));
+        Assert.Contains("property books", failed.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Value_that_would_not_be_read_back_is_rejected_by_each_write()
+    {
+        await StoreAsync("{'name':'a'}");
+
+        await AssertRejectedAsync(new System.Collections.ObjectModel.ReadOnlyCollection<int>([1]));
+        await AssertRejectedAsync(new Stack<int>([1, 2]));
+        await AssertRejectedAsync(Email.Of("a@example.com"));
+
+        Assert.Equal("{'name':'a'}", await StoredAsync());
+
+        async Task AssertRejectedAsync<T>(T content)
+        {
+            var (crates, crate) = (Client.Table<Crate<T>>("t"), new Crate<T>(content));
+            await Assert.ThrowsAsync<NotSupportedException>(() => crates.PutAsync("1", crate, null, Cancellation));
+            await Assert.ThrowsAsync<NotSupportedException>(() =>
+                crates.UpdateAsync("1", _ => crate, null, Cancellation)
+            );
+            Assert.Throws<NotSupportedException>(() => crates.PutOperation("1", crate));
+            Assert.Throws<NotSupportedException>(() => crates.PatchOperation("1", p => p.Set(x => x.Content, content)));
+        }
+    }
+
+    [Fact]
+    public async Task Update_keeps_a_null_over_an_initializer_and_adds_no_computed_time()
+    {
+        await StoreAsync("{'ends':null,'seats':1}");
+
+        await Client.Table<Trial>("t").UpdateAsync("1", trial => trial! with { Seats = 2 }, null, Cancellation);
+
+        Assert.Equal("{'ends':null,'seats':2}", await StoredAsync());
     }
 
     [Theory]
@@ -94,7 +126,7 @@ public sealed class PlainTypeTests : AccountTests
             Client.Table<Hidden<string>>("t").UpdateAsync("1", row => row!.Change(property, "x"), null, Cancellation)
         );
 
-        Assert.Contains($"'{property}'", failed.Message, StringComparison.Ordinal);
+        Assert.Contains($"$.{property} ", failed.Message, StringComparison.Ordinal);
         Assert.Equal("{'name':'a'}", await StoredAsync());
     }
 
@@ -168,7 +200,28 @@ public sealed class PlainTypeTests : AccountTests
 
     private sealed record Dog(string Name, string Breed) : Animal(Name);
 
-    private sealed record Crate(System.Collections.ObjectModel.ReadOnlyCollection<int> Sizes);
+    private sealed record Crate<T>(T Content);
+
+    private sealed class Email
+    {
+        private Email(string address) => Address = address;
+
+        public string Address { get; }
+
+        public static Email Of(string address) => new(address);
+    }
+
+    private sealed record Trial(int Seats)
+    {
+        public DateTime? Ends { get; } = DateTime.UtcNow;
+
+        public DateTime Reminder => Ends ?? DateTime.UnixEpoch.AddYears(50);
+    }
+
+    private static class Defaults
+    {
+        public static readonly List<string> NoRoles = [];
+    }
 
     private sealed class Hidden<T>
     {
@@ -225,9 +278,7 @@ public sealed class PlainTypeTests : AccountTests
 
     private sealed class Offer
     {
-        private static readonly List<string> _noRoles = [];
-
-        public List<string> Roles { get; } = _noRoles;
+        public List<string> Roles { get; } = Defaults.NoRoles;
     }
 
     private sealed record Shelf

@@ -129,13 +129,16 @@ export const CLIENT: Checks<ClientOptions> = {
   silenceTimeout: number,
 }
 
+/** Not `lock`, where a number is more likely meant as a time. */
+const MAPPED = ['delete', 'insert', 'table', 'transact', 'addColumn', 'dropColumn', 'indexes.drop']
+
 /** A copy of the options that a call knows. An unknown one gets only a warning: a program may pass a wider object. */
 export function optionsFrom<Options>(given: Options | undefined, checks: Record<string, Check>, call: string): Options {
   const options: Record<string, unknown> = {}
   if (!given) return options as Options
 
-  // `keys.map(table.get.bind(table))` passes an index, and the calls that take only a key have always ignored it.
-  if (!isObject(given) && (call === 'get' || (call === 'delete' && typeof given === 'number'))) {
+  // `keys.map(table.get.bind(table))` passes an index, and the calls with one argument have always ignored it.
+  if (!isObject(given) && (call === 'get' || (MAPPED.includes(call) && typeof given === 'number'))) {
     warnOnce(`RaftCluster: ${call} ignores its options, which are a ${typeof given} and not an object.`)
     return options as Options
   }

@@ -213,7 +213,8 @@ for (const [name, { options, takes = [], ...slots }] of Object.entries(CALLS)) {
     if (!options) return
     for (const wrong of ['prefix', 5, true, ['a'], new Map(), Promise.resolve({}), AbortSignal.abort()]) {
       // Programs pass these calls to `map`, whose index they must go on ignoring.
-      const isIgnored = /\.get/.test(name) ? typeof wrong !== 'object' : name === 'Rows.delete' && wrong === 5
+      const isMapped = /\.(delete|insert|table|transact|addColumn|drop)/.test(name)
+      const isIgnored = /\.get/.test(name) ? typeof wrong !== 'object' : isMapped && wrong === 5
       await check(options, wrong, isIgnored ? {} : undefined, 'The options of')
     }
   })
