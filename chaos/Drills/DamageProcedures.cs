@@ -17,30 +17,34 @@ internal static class DamageProcedures
         new("skip-entry", [Skipping], SkipAsync),
     ];
 
-    /// <summary>The corrupt node must accept a leader that was not among the members when it first started.</summary>
+    /// <summary>The corrupt node must accept voters that were not among the members when it first started.</summary>
     private static async Task RepairAsync(Drill drill)
     {
         _ = drill.Page("damage.md#automatic-repair").Says("so it needs no new options");
-        var (victim, old) = (drill.Voters[0], drill.Voters[^1]);
-        var fresh = await drill.AddHostAsync(HostRole.Voter, old.Zone);
-        drill.Join(fresh);
-        await drill.MembersAsync();
-        _ = await drill.Operator.RunAsync($"raftctl member remove {old.Id} --timeout 90s");
-        await drill.RetireAsync(old);
-        await drill.SettledAsync();
-        _ = await drill.Operator.RunAsync($"raftctl leader transfer {fresh.Id}");
-        await drill.Rows.WriteAsync();
+        var victim = drill.Voters[0];
+        foreach (var old in drill.Voters.Skip(1))
+        {
+            drill.Join(await drill.AddHostAsync(HostRole.Voter, old.Zone));
+            await drill.MembersAsync();
+            _ = await drill.Operator.RunAsync($"raftctl member remove {old.Id} --timeout 90s");
+            await drill.RetireAsync(old);
+            await drill.SettledAsync();
+        }
 
-        var marker = await MarkAsync(drill);
         await drill.Rows.WriteAsync();
-        await drill.Rows.CheckReplicaAsync(victim);
-        await victim.KillAsync();
-        _ = Corrupt(drill, victim, marker);
+        await victim.StopAsync();
+        var table = new DirectoryInfo(victim.PathOf(victim.Data))
+            .GetDirectories("store*")
+            .SelectMany(store => store.GetFiles("*.sst"))
+            .MaxBy(file => file.LastWriteTimeUtc)!;
+        drill.Note($"{victim} loses {table.FullName}");
+        table.Delete();
+        var logged = victim.Log.Length;
         victim.Start();
         await drill.ReadyAsync(victim);
         DrillException.ThrowUnless(
-            Directory.GetDirectories(victim.PathOf(victim.Data), "damaged.*") is not [],
-            $"{victim} has not quarantined its log"
+            victim.Log[logged..].Contains(table.Name, StringComparison.Ordinal),
+            $"{victim} has not noticed that {table.Name} is missing"
         );
     }
 
@@ -106,7 +110,7 @@ internal static class DamageProcedures
                 ExitCode = 3,
             }
         );
-        var entry = rejected.Find(@"--skip-entry (\d+)");
+        var entry = rejected.Find(@"entry (\d+) is missing from all logs");
         ShellCommand Skip(int line) =>
             RecoveryProcedures.On(drill.Page(Skipping)["raftctl recover", line], copies).Replace(("305", entry));
         _ = await drill.Operator.RunAsync(Skip(0));

@@ -55,6 +55,8 @@ internal static class RecoveryProcedures
 
         await drill.RetireAsync(drill.Replica);
         await NewCluster.StartAsync(drill, first, printed);
+        _ = drill.Page(Loss).Says("get the newest version of each row that any of the directories has");
+        await drill.Rows.CheckAsync(first, Ledger.Leaderless);
         var moveAside = drill.Page(Joining)["cd "];
         foreach (var other in drill.Hosts.Where(host => host != first))
         {
@@ -127,6 +129,20 @@ internal static class RecoveryProcedures
         await AcceptLossAsync(drill);
     }
 
-    private static Task<ShellOutput> AcceptLossAsync(Drill drill) =>
-        drill.Operator.RunAsync(drill.Page(Afterwards)["raftctl table compare"].Replace(("TABLE", Ledger.Sharded)));
+    private static Task AcceptLossAsync(Drill drill)
+    {
+        var page = drill.Page(Afterwards);
+        var accept = page["raftctl table compare"].Replace(("TABLE", Ledger.Sharded)) with { ExitCode = null };
+        _ = page.Says("It exits with code 4 until");
+        return drill.UntilAsync(
+            "the loss is accepted, and all replicas are compared",
+            async () =>
+            {
+                var result = await drill.Operator.RunAsync(accept);
+                DrillException.ThrowUnless(result.ExitCode is 0 or 4, $"'{accept}' failed: {result.All}");
+                await Task.Delay(TimeSpan.FromSeconds(result.ExitCode == 0 ? 0 : 1));
+                return result.ExitCode == 0 ? null : result.All;
+            }
+        );
+    }
 }
