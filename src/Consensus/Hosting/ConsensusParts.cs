@@ -172,7 +172,15 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             time
         );
         _service = new PeerService(options, core, receiver, Report, Replicas, rows, time);
-        Server = new PeerServer(identity, core.Callers, core.Clones, clocks, options, logger);
+        Server = new PeerServer(
+            identity,
+            core.Callers,
+            () => core.ReadIndex.TryCatchUpAsync(progress.Applied),
+            core.Clones,
+            clocks,
+            options,
+            logger
+        );
         raft.LeaderChanged += (_, leader) =>
         {
             Report.CountLeader(leader?.Member.Id);

@@ -22,6 +22,7 @@ namespace RaftCluster.Node.Consensus.Hosting;
 internal sealed partial class PeerServer(
     PeerIdentity identity,
     CallerMembership callers,
+    Func<Task<bool>> tryCatchUp,
     CloneGate clones,
     PeerClocks clocks,
     ConsensusOptions options,
@@ -182,6 +183,23 @@ internal sealed partial class PeerServer(
             }
 
             await served.RespondAsync(new(Frame.Text(FrameKind.Refusal, rejection)));
+            return null;
+        }
+
+        // A caller that has lost its disk can't tell a removal from a list that is older than its own addition. So only
+        // a node that has just caught up with a leader tells it to exit. To any other, it is a stranger.
+        if (
+            hello.Members is { Newest: null }
+            && callers.Of(hello.From, hello.Configuration) is CallerStanding.Removed
+            && !await tryCatchUp()
+        )
+        {
+            if (hello.Channel == PeerChannel.Identity)
+            {
+                return hello;
+            }
+
+            await served.RespondAsync(new(Frame.Text(FrameKind.Refusal, HelloRejection.NotAnotherMember(hello.From))));
             return null;
         }
 

@@ -37,4 +37,43 @@ public sealed class ReplayedRemovalTests
         await cluster["n2"].WaitForAppliedAsync(Assert.IsType<Proposal.Done>(written).Index, Cancellation);
         Assert.False(cluster["n2"].Removed.IsCompleted);
     }
+
+    [Fact]
+    public async Task Emptied_member_exits_only_if_a_node_with_a_leader_says_so()
+    {
+        await using var cluster = await TestCluster.StartAsync(nodes: 3);
+        var without = await cluster.ChangeAsync(
+            new MemberChange.Alter("n1") { Promotion = Promotion.Manual },
+            Cancellation
+        );
+        await cluster["n3"].WaitForAppliedAsync(without.Index, Cancellation);
+        await cluster.StopAsync("n3");
+        await cluster.JoinAsync("n4", Promotion.Never, Cancellation);
+        foreach (var id in cluster.Running)
+        {
+            await cluster.StopAsync(id);
+        }
+
+        // n3 has missed the addition of n4, and has no leader that could tell it.
+        Directory.Delete(cluster.FolderOf("n4"), recursive: true);
+        await cluster.StartAsync("n3");
+        var log = new LogLines();
+        cluster.Logging = log.Factory;
+        await cluster.StartAsync("n4");
+        await log.WhenLoggedAsync("rejects this node");
+        await cluster.StartAsync("n1");
+        await cluster.StartAsync("n2");
+        await cluster.CountAsync();
+        Assert.False(cluster["n4"].Removed.IsCompleted);
+
+        await cluster.StopAsync("n4");
+        await cluster.ChangeAsync(new MemberChange.Remove("n4"), Cancellation);
+        Directory.Delete(cluster.FolderOf("n4"), recursive: true);
+        await cluster.StartAsync("n4");
+        Assert.Contains(
+            "n4 was removed",
+            await cluster["n4"].Removed.WaitAsync(Cancellation),
+            StringComparison.Ordinal
+        );
+    }
 }
