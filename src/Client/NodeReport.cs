@@ -68,6 +68,9 @@ public sealed record NodeReport
     /// <summary>The first indexes that have failed, each as <c>TABLE/INDEX</c>; null from an older node.</summary>
     public IReadOnlyList<string>? FailedIndexes { get; init; }
 
+    /// <summary>What it uses outside the cluster, and fails or is slow now; null from an older node.</summary>
+    public IReadOnlyList<DependencyInfo>? Dependencies { get; init; }
+
     /// <summary>The node's replicas of tables without a leader; null if there is no such table.</summary>
     public CopiesInfo? Copies { get; init; }
 
@@ -146,6 +149,11 @@ public sealed record HistoryInfo(long OldestRevision, long Revision, DateTimeOff
 /// <param name="At">When it last failed.</param>
 /// <param name="Count">How often it has failed.</param>
 public sealed record InternalErrorInfo(string Source, string Reason, DateTimeOffset At, long Count);
+
+/// <summary>Something outside the cluster that a node can't use now.</summary>
+/// <param name="Name">Its kind, such as <c>audit</c>, <c>backup</c>, <c>dns</c>, <c>log</c> or <c>traces</c>.</param>
+/// <param name="Problem">What is wrong with it.</param>
+public sealed record DependencyInfo(string Name, string Problem);
 
 /// <summary>A certificate.</summary>
 /// <param name="Subject">The certificate's subject.</param>

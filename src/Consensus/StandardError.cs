@@ -21,6 +21,15 @@ internal static partial class StandardError
     private static long _dropped;
     private static bool _hasLastLine;
 
+    // The tick at which the current write began; 0 between writes.
+    private static long _writingSince;
+
+    /// <summary>How long the current write has been blocked; zero if there is none.</summary>
+    public static TimeSpan Blocked =>
+        TimeSpan.FromMilliseconds(
+            Volatile.Read(ref _writingSince) is > 0 and var at ? Environment.TickCount64 - at : 0
+        );
+
     /// <summary>How many lines were dropped, or could not be written.</summary>
     public static long Dropped => Interlocked.Read(ref _dropped);
 
@@ -92,7 +101,9 @@ internal static partial class StandardError
     {
         for (var reported = 0L; ; )
         {
+            Volatile.Write(ref _writingSince, 0);
             var line = Take();
+            Volatile.Write(ref _writingSince, Environment.TickCount64);
             try
             {
                 var dropped = Dropped;

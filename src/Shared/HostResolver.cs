@@ -16,7 +16,7 @@ internal sealed class HostResolver(int maxThreads, Func<string, IPAddress[]> loo
 {
     // Holds one item for each thread that runs.
     private readonly Channel<bool> _threads = Channel.CreateBounded<bool>(maxThreads);
-    private readonly ConcurrentDictionary<string, Task<IPAddress[]>> _running = [];
+    private readonly ConcurrentDictionary<string, (Task<IPAddress[]> Result, long StartedAt)> _running = [];
 
     /// <summary>For the nodes of the cluster.</summary>
     public static HostResolver Members { get; } = OfSystem();
@@ -30,6 +30,12 @@ internal sealed class HostResolver(int maxThreads, Func<string, IPAddress[]> loo
     public static HostResolver Issuers { get; } = OfSystem();
 
     public static HostResolver Webhooks { get; } = OfSystem();
+
+    /// <summary>How long the oldest running lookup has waited; zero if none runs.</summary>
+    public TimeSpan LongestWait =>
+        TimeSpan.FromMilliseconds(
+            _running.Select(static one => Environment.TickCount64 - one.Value.StartedAt).DefaultIfEmpty().Max()
+        );
 
     /// <summary>Returns the addresses of a name. An IP address needs no lookup.</summary>
     /// <param name="host">The name or IP address.</param>
@@ -46,8 +52,8 @@ internal sealed class HostResolver(int maxThreads, Func<string, IPAddress[]> loo
         {
             await _threads.Writer.WriteAsync(true, token).ConfigureAwait(false);
             var own = new TaskCompletionSource<IPAddress[]>(TaskCreationOptions.RunContinuationsAsynchronously);
-            shared = _running.GetOrAdd(host, own.Task);
-            if (shared == own.Task)
+            shared = _running.GetOrAdd(host, (own.Task, Environment.TickCount64));
+            if (shared.Result == own.Task)
             {
                 Start(host, own);
             }
@@ -57,7 +63,7 @@ internal sealed class HostResolver(int maxThreads, Func<string, IPAddress[]> loo
             }
         }
 
-        return await shared.WaitAsync(token).ConfigureAwait(false);
+        return await shared.Result.WaitAsync(token).ConfigureAwait(false);
     }
 
 #pragma warning disable RS0030 // This is the one direct lookup.

@@ -89,6 +89,9 @@ internal static class DoctorCommand
         var subscriptions = views.Any(static view => view.Status?.Role == "leader")
             ? await SubscriptionChecks.RunAsync(client, timeLimit, context.Cancellation)
             : [];
+        var issuers = views.Any(static view => view.Status?.Role == "leader")
+            ? await DependencyChecks.OfIssuersAsync(client, timeLimit, context.Cancellation)
+            : [];
         var redundancy = await RedundancyQuery.AskAsync(context, client, views);
         if (
             redundancy is null
@@ -100,7 +103,7 @@ internal static class DoctorCommand
         }
 
         var findings = Examine(nodes, incarnation, redundancy).Findings;
-        return (nodes, new Examination([.. findings, .. sites, .. subscriptions]));
+        return (nodes, new Examination([.. findings, .. sites, .. subscriptions, .. issuers]));
 
         Task<ExaminedNode> QueryAsync(NodeView view) =>
             ExaminedNode.QueryAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation);

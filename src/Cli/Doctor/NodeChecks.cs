@@ -41,6 +41,7 @@ internal static class NodeChecks
             .. Certificate(node),
             .. Rotations(node),
             .. BackupChecks.Of(node),
+            .. DependencyChecks.Of(node),
             .. Clock(node),
             .. Snapshot(node),
             .. ReplicaChecks.Of(node),

@@ -78,6 +78,14 @@ internal static class SubscriptionChecks
                 "See docs/runbooks/RaftClusterSubscriptionLagging.md"
             );
         }
+        else if (status is { FailingSeconds: not null, LastFailure: { } failure })
+        {
+            yield return Found(
+                Severity.Note,
+                $"the deliveries of {name} fail: {failure}",
+                "The node retries them. If that lasts, fix the webhook receiver or the workers."
+            );
+        }
 
         if (status.Held is { } held && held.Seconds > held.LimitSeconds * MaxHoldFraction)
         {

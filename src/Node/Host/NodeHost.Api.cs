@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Auditing;
@@ -15,6 +16,7 @@ using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Connections;
 using RaftCluster.Node.Platform.Space;
+using RaftCluster.Node.Platform.Tracing;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;
@@ -180,5 +182,14 @@ internal sealed partial class NodeHost
         {
             metrics.Add(new SpaceCollector(space));
         }
+    }
+
+    // Not inlined, so that the tracing libraries are loaded only when this is called.
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private TraceExport StartTraces()
+    {
+        var traces = TraceExport.Start(options, logging.CreateLogger("RaftCluster.Node.Tracing"), time);
+        diagnosis.TraceProblem = () => traces.Problem;
+        return traces;
     }
 }

@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using System.Runtime.CompilerServices;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Hosting;
@@ -19,7 +18,6 @@ using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Connections;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Space;
-using RaftCluster.Node.Platform.Tracing;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Host;
@@ -116,8 +114,9 @@ internal sealed partial class NodeHost(
 
             // The row store reports the space that its rewrites need, and is told how much they may use.
             space.Budget.Add(() => storage.Rows.WorkingSpace, storage.Rows.SetAvailableSpace);
+            ProcessTuning.AllowForBackups(options);
             // The tracing libraries are loaded only if tracing is on.
-            using IDisposable? traces = options.Otlp is null ? null : StartTraces(options, logging, time);
+            using IDisposable? traces = options.Otlp is null ? null : StartTraces();
             await using var consensus = ConsensusNode.Open(
                 ConsensusOptionsOf(options) with
                 {
@@ -386,11 +385,6 @@ internal sealed partial class NodeHost(
             LogProblem(log, options.Node, $"can't audit the replacement of {step.Member}: {OneLine.Of(failed)}");
         }
     }
-
-    // Not inlined, so that the tracing libraries are loaded only when this is called.
-    [MethodImpl(MethodImplOptions.NoInlining)]
-    private static TraceExport StartTraces(NodeOptions options, ILoggerFactory logging, TimeProvider time) =>
-        TraceExport.Start(options, logging.CreateLogger("RaftCluster.Node.Tracing"), time);
 
     /// <summary>
     /// Stops without an outage: it transfers the leadership, then finishes the requests in progress, and then stops

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Host;
@@ -15,6 +16,9 @@ internal static unsafe class ProcessTuning
 
     /// <summary>More than the tasks that can block on a stalled disk, or on a lock that is held across it.</summary>
     private const int ThreadsForStall = 24;
+
+    /// <summary>The scheduled backups and the archive's segments each write with one thread of the pool.</summary>
+    private const int ThreadsForBackups = 2;
 
     // The pool's usual minimum; 0 before Apply.
     private static int _minThreads;
@@ -45,6 +49,16 @@ internal static unsafe class ProcessTuning
         ThreadPool.GetMinThreads(out var workers, out _);
         _minThreads = Math.Max(workers, Environment.ProcessorCount + 1);
         SetMinThreads(isWaitingForDisk: false);
+    }
+
+    /// <summary>Adds the threads that a hung disk of the backups would take from consensus.</summary>
+    public static void AllowForBackups(NodeOptions options)
+    {
+        if (_minThreads > 0 && options.BackupFolder is not null)
+        {
+            _minThreads += ThreadsForBackups;
+            SetMinThreads(isWaitingForDisk: false);
+        }
     }
 
     /// <summary>The pool replaces only two blocked threads a second, too few to send clients away in time.</summary>

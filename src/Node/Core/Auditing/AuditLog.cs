@@ -6,6 +6,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine.Storage;
 
@@ -21,13 +22,28 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
 {
     public const string FileName = "audit.jsonl";
 
+    /// <summary>While a write has waited this long, new requests are rejected at once, to try another node.</summary>
+    private static readonly TimeSpan _stalledAfter = TimeSpan.FromSeconds(5);
+
     private readonly AuditFile _file = new(System.IO.Path.GetFullPath(path), maxSize);
     private readonly SemaphoreSlim _writeLock = new(1, 1);
+
+    // The write that waits for the disk; null for none.
+    private volatile PendingWrite? _pending;
+    private volatile string? _lastFailure;
 
     public string Path => PinnedDirectory.Describe(_file.Path);
 
     /// <summary>Whether a line waits for the disk.</summary>
     public bool IsWriting => _writeLock.CurrentCount == 0;
+
+    /// <summary>Why lines can't be written: the disk is stalled, or the last write failed. Null if they can.</summary>
+    public string? Problem => Stall ?? _lastFailure;
+
+    private string? Stall =>
+        _pending is { } pending && time.GetElapsedTime(pending.StartedAt) is var waited && waited >= _stalledAfter
+            ? $"a write has waited for the disk for {(long)waited.TotalSeconds}s"
+            : null;
 
     /// <summary>Limits how often a rejected request with a valid token is recorded.</summary>
     public AuditRateLimiter RejectionLimiter { get; } = new(burst: 100, interval: TimeSpan.FromSeconds(10), time);
@@ -60,6 +76,11 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
     public async ValueTask<AuditEntry> BeginAsync(AuditAction action, TimeSpan timeout)
     {
+        if (Stall is { } stall)
+        {
+            throw new IOException(stall);
+        }
+
         var entry = NewEntry(action);
         var line = Format("requested", entry, json => WriteAction(json, action));
         var isInTime = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -70,7 +91,7 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         if (locking.IsCompletedSuccessfully)
         {
             // A write can't be cancelled, so it gets a thread that the request can leave behind.
-            await await Task.WhenAny(Task.Run(Write, CancellationToken.None), isInTime.Task);
+            await await Task.WhenAny(OnOwnThreadAsync(Write), isInTime.Task);
         }
 
         return await isInTime.Task ? entry : throw TimedOut();
@@ -79,10 +100,10 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         {
             try
             {
-                _file.Write(line.Span);
+                WriteLine(line);
                 if (!isInTime.TrySetResult(true))
                 {
-                    _file.Write(Format("outcome", entry, json => WriteOutcome(json, entry, NotApplied)).Span);
+                    WriteLine(Format("outcome", entry, json => WriteOutcome(json, entry, NotApplied)));
                 }
             }
             finally
@@ -162,11 +183,39 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         await _writeLock.WaitAsync();
         try
         {
-            _file.Write(line.Span);
+            await OnOwnThreadAsync(() => WriteLine(line));
         }
         finally
         {
             _writeLock.Release();
+        }
+    }
+
+    // A hung disk must not hold a thread of the pool, on which consensus runs.
+    private static Task OnOwnThreadAsync(Action write) =>
+        Task.Factory.StartNew(
+            write,
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously,
+            TaskScheduler.Default
+        );
+
+    private void WriteLine(ReadOnlyMemory<byte> line)
+    {
+        _pending = new PendingWrite(time.GetTimestamp());
+        try
+        {
+            _file.Write(line.Span);
+            _lastFailure = null;
+        }
+        catch (Exception failed) when (IsFailure(failed))
+        {
+            _lastFailure = OneLine.Of(failed);
+            throw;
+        }
+        finally
+        {
+            _pending = null;
         }
     }
 
@@ -196,6 +245,8 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         line.Write("\n"u8);
         return line.WrittenMemory;
     }
+
+    private sealed record PendingWrite(long StartedAt);
 }
 
 /// <summary>An action to record in the audit log.</summary>

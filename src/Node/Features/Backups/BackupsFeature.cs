@@ -41,6 +41,17 @@ internal sealed class BackupsFeature(BackupSource? backups) : IFeature
             }
             : cluster;
 
+    public NodeBody Describe(NodeBody node)
+    {
+        if (backups!.Report is not { Waiting: { } waited } report || waited < FailingDependencies.LongWait)
+        {
+            return node;
+        }
+
+        var problem = $"the backups have waited for {report.Folder} for {FailingDependencies.Seconds(waited)}";
+        return node with { Dependencies = [.. node.Dependencies, new("backup", problem)] };
+    }
+
     private static BackupBody ToBody(BackupReport report, int? leaderlessTables)
     {
         var newest = report.Newest;

@@ -51,6 +51,7 @@ internal sealed record NodeBody(
     )]
         InternalErrorBody[] InternalErrors,
     [Described("The first 100 indexes that have failed, each as TABLE/INDEX.")] string[] FailedIndexes,
+    [Described("What this node uses outside the cluster, and fails or is slow now.")] DependencyBody[] Dependencies,
     [Described("The replica of the leaderless tables, if there are any.")] OwnCopyBody? Copies,
     [Described("The TLS certificate that the node presents; null without TLS.")]
     [property: JsonIgnore(Condition = Never)]
@@ -73,6 +74,11 @@ internal sealed record NodeBody(
     [Described("The options that should be equal on all voters.")] Setting[] Settings,
     [Described("The options that the node was started with. Secret values are shown as (hidden).")]
         Dictionary<string, string> Options
+);
+
+internal sealed record DependencyBody(
+    [Described("One of `audit`, `backup`, `dns`, `log` and `traces`. Later versions may add more.")] string Name,
+    string Problem
 );
 
 internal sealed record InternalErrorBody(

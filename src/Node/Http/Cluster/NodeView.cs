@@ -111,6 +111,7 @@ internal static class NodeView
                 static error => new InternalErrorBody(error.Source, error.Reason, error.At, error.Count)
             ),
             FailedIndexes: failedIndexes,
+            Dependencies: [.. FailingDependencies.Of(api)],
             Copies: null,
             Certificate: options.Security.Certificates is { Certificate: var certificate, Chain: var chain }
                 ? new(

@@ -25,6 +25,9 @@ internal sealed class NodeDiagnosis(TimeProvider time)
     /// <summary>Its newest log lines.</summary>
     public LogRing Log { get; } = new(time);
 
+    /// <summary>Returns why traces are lost; null if they are not.</summary>
+    public Func<string?> TraceProblem { get; set; } = static () => null;
+
     /// <summary>Records a sync of the log.</summary>
     public void RecordSync(TimeSpan took, long bytes)
     {

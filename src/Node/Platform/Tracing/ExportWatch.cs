@@ -27,6 +27,9 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
     /// <summary>Whether the last log line reported lost spans.</summary>
     private bool _isWarningActive;
 
+    /// <summary>Why the last batch did not arrive; null if it did.</summary>
+    public string? Problem { get; private set; }
+
     /// <summary>Counts a span that is offered to the queue, which drops it if it is full.</summary>
     public void Queued() => Interlocked.Increment(ref _queued);
 
@@ -36,6 +39,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
     {
         lock (_gate)
         {
+            Problem = arrived ? null : $"traces can't be sent to the collector at {endpoint.Authority}";
             _handled += count;
             _failed += arrived ? 0 : count;
             var lost = Lost;

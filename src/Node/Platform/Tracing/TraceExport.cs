@@ -29,6 +29,9 @@ internal sealed class TraceExport : IDisposable
         _watch = watch;
     }
 
+    /// <inheritdoc cref="ExportWatch.Problem"/>
+    public string? Problem => _watch.Problem;
+
     /// <summary>Starts the export.</summary>
     public static TraceExport Start(NodeOptions options, ILogger log, TimeProvider time)
     {

@@ -15,6 +15,13 @@ internal sealed record BackupReport(string Folder, ArchivedFile? Newest, DateTim
     /// <summary>The full backup or increment that is being written; null for none.</summary>
     public PreparedBackup? Upload { get; init; }
 
+    /// <summary>The tick at which the running listing of the store began; null for none.</summary>
+    public long? ListingSince { get; init; }
+
+    /// <summary>How long the current backup or listing has waited for the store; null if neither runs.</summary>
+    public TimeSpan? Waiting =>
+        (Upload?.ProgressAt ?? ListingSince) is { } at ? TimeSpan.FromMilliseconds(Environment.TickCount64 - at) : null;
+
     /// <summary>Why old files were not removed after the last full backup; null if they were.</summary>
     public string? RemovalError { get; init; }
 

@@ -30,6 +30,9 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
 
     public long Written { get; private set; }
 
+    /// <summary>The tick at which the target last took bytes.</summary>
+    public long WrittenAt { get; private set; } = Environment.TickCount64;
+
     /// <summary>Writes the header. Must be called first.</summary>
     public async ValueTask BeginAsync(BackupHeader header, CancellationToken token)
     {
@@ -163,5 +166,6 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         await target.WriteAsync(bytes, token);
         _totalHash.AppendData(bytes.Span);
         Written += bytes.Length;
+        WrittenAt = Environment.TickCount64;
     }
 }

@@ -12,6 +12,7 @@ internal sealed class PreparedBackup(
     Func<BackupWriter, CancellationToken, Task<byte[]>> write
 ) : IDisposable
 {
+    private readonly long _preparedAt = Environment.TickCount64;
     private volatile BackupWriter? _writer;
 
     public BackupHeader Header => header;
@@ -24,6 +25,9 @@ internal sealed class PreparedBackup(
 
     /// <summary>How many bytes were written so far. Any thread may ask.</summary>
     public long WrittenBytes => _writer?.Written ?? 0;
+
+    /// <summary>The tick of its last progress.</summary>
+    public long ProgressAt => _writer?.WrittenAt ?? _preparedAt;
 
     /// <inheritdoc cref="RowSnapshot.Revoked"/>
     public CancellationToken Revoked { get; init; }

@@ -138,7 +138,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
                 needsListing |= TimeUntilListing() == TimeSpan.Zero || _archive.CanWriteMarker;
                 if (_wakeUps.Reader.TryRead(out _) || needsListing)
                 {
-                    await _archive.RefreshAsync(listsAll: false, token);
+                    await ListAsync(listsAll: false, token);
                     _listedAt = _time.GetTimestamp();
                 }
 
@@ -157,6 +157,19 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
                 _source.UpdateReport(report => report with { Error = OneLine.Of(unexpected) });
                 throw;
             }
+        }
+    }
+
+    private async Task<List<ArchivedFile>> ListAsync(bool listsAll, CancellationToken token)
+    {
+        _source.UpdateReport(report => report with { ListingSince = Environment.TickCount64 });
+        try
+        {
+            return await _archive.RefreshAsync(listsAll, token);
+        }
+        finally
+        {
+            _source.UpdateReport(report => report with { ListingSince = null });
         }
     }
 
@@ -210,7 +223,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>Removes the files that a new full backup makes unnecessary, once a listing shows that backup.</summary>
     private async Task RemoveExpiredAsync(ArchivedFile made, CancellationToken token)
     {
-        var files = await _archive.RefreshAsync(listsAll: true, token);
+        var files = await ListAsync(listsAll: true, token);
         if (!files.Exists(file => file.Name == made.Name))
         {
             throw new IOException($"{made.Address} was stored, but is missing from the list of files");
