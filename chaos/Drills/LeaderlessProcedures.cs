@@ -101,9 +101,11 @@ internal static class LeaderlessProcedures
         );
 
         var accept = drill.Page(Majority)["raftctl table compare carts --accept-loss"];
+        _ = drill.Page(Majority).Says("can exit with code 4");
         foreach (var table in Ledger.WithoutLeader.Append("lone"))
         {
-            _ = await desk.RunAsync(accept.Replace(("carts", table)));
+            var accepted = await desk.RunAsync(accept.Replace(("carts", table)) with { ExitCode = null });
+            DrillException.ThrowUnless(accepted.ExitCode is 0 or 4, $"the loss was not accepted: {accepted.All}");
         }
 
         await drill.Rows.CheckAsync(emptied);

@@ -174,9 +174,7 @@ internal static class MemberProcedures
             await CanStopAsync(drill, down);
             await down.KillAsync();
             await ReaddressAsync(drill, down);
-            await drill.Operator.RepeatAsync(
-                page["raftctl member move"].Plus($"{down.Id} --url {down.Url} --peer {down.Peer}")
-            );
+            await TellMoveAsync(drill, down);
             down.Start();
         });
     }
@@ -190,7 +188,7 @@ internal static class MemberProcedures
             await ReaddressAsync(drill, host);
         }
 
-        _ = page.Says("start all of them with the new `--members`");
+        _ = page.Says("start all voters with the new `--members`");
         var members = string.Join(',', drill.Voters.Select(voter => $"{voter.Id}={voter.Url}/{voter.Peer}"));
         foreach (var host in drill.Voters.Union(drill.Hosts))
         {
@@ -199,15 +197,20 @@ internal static class MemberProcedures
             host.Start(host.Unit.Without("--join").With(others).Plus(page["--strict-addresses=false"].Text));
         }
 
+        _ = page.Says("run `raftctl member move` for each learner");
+        await TellMoveAsync(drill, drill.Learner);
         await drill.ReadyAsync(drill.Hosts);
         await drill.MembersAsync();
         _ = await drill.Operator.RunAsync(page["raftctl status"].Plus(Access.AsOperator));
         await drill.RestartAllAsync(unit => unit.Without("--strict-addresses"));
-        if (page.Text.Contains("raftctl site add", StringComparison.Ordinal)) // TEMP
-        {
-            await drill.OtherSite.LinkAsync();
-        }
+        _ = page.Says("run `raftctl site add` again");
+        await drill.OtherSite.LinkAsync();
     }
+
+    private static Task TellMoveAsync(Drill drill, Host host) =>
+        drill.Operator.RepeatAsync(
+            drill.Page(Addresses)["raftctl member move"].Plus($"{host.Id} --url {host.Url} --peer {host.Peer}")
+        );
 
     /// <summary>Gives a stopped host a new address, with a certificate for it.</summary>
     private static async Task ReaddressAsync(Drill drill, Host host)
