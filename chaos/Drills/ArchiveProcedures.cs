@@ -20,7 +20,9 @@ internal static class ArchiveProcedures
         new("restore-encrypted", [Encryption], RestoreEncryptedAsync),
     ];
 
-    /// <summary>The option that chooses the running cluster among the archive's incarnations, as <c>list</c> names it.</summary>
+    /// <summary>
+    /// The option that chooses the running cluster among the archive's incarnations, as <c>list</c> names it.
+    /// </summary>
     public static async Task<string> HistoryOptionAsync(Drill drill)
     {
         var id = (await drill.Api.RequireAsync("GET", "/v1/cluster")).Json.GetProperty("id").GetString();
@@ -31,7 +33,9 @@ internal static class ArchiveProcedures
     private static ShellCommand OfDirectory(Drill drill, string start) =>
         drill.Page(InTime)[start].Replace(("s3://vault/prod", "/backups")).Without("--s3-credentials");
 
-    /// <summary>Segments have no leaderless rows, so this has the learner take backups until one has them all.</summary>
+    /// <summary>
+    /// Segments have no leaderless rows, so this has the learner take backups until one has them all.
+    /// </summary>
     private static async Task ScheduleAsync(Drill drill, string moreOptions = "")
     {
         var scheduled = drill
@@ -55,7 +59,9 @@ internal static class ArchiveProcedures
         );
     }
 
-    /// <summary>A leaked token deletes rows and creates another token. Returns the restore to just before that.</summary>
+    /// <summary>
+    /// A leaked token deletes rows and creates another token. Returns the restore to just before that.
+    /// </summary>
     private static async Task<ShellCommand> SufferLeakAsync(Drill drill, string name)
     {
         var leaked = await drill.Access.CreateAsync(name, "admin");

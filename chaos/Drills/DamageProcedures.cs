@@ -98,7 +98,9 @@ internal static class DamageProcedures
         await RecoveryProcedures.RestartAsync(drill, copies, printed);
     }
 
-    /// <summary>Released programs can apply every entry, so the one that is skipped is corrupt on every voter.</summary>
+    /// <summary>
+    /// Released programs can apply every entry, so the one that is skipped is corrupt on every voter.
+    /// </summary>
     private static async Task SkipAsync(Drill drill)
     {
         _ = drill.Page(Everywhere).Says("skip the unreadable entry");

@@ -19,7 +19,9 @@ internal static class NewCluster
         return printed;
     }
 
-    /// <summary>Takes all machines out of service, and returns a new one that has some of the operator's files.</summary>
+    /// <summary>
+    /// Takes all machines out of service, and returns a new one that has some of the operator's files.
+    /// </summary>
     public static async Task<Host> ReplaceAllAsync(Drill drill, params string[] files)
     {
         _ = drill.Page("backup.md#restoring").Says("Stop the old cluster before clients move");

@@ -15,7 +15,9 @@ internal static class RecoveryProcedures
         new("recover-snapshots", [Volumes], RecoverSnapshotsAsync),
     ];
 
-    /// <summary>A write is acknowledged by two replicas. This gives it to the third too, so that any one may survive.</summary>
+    /// <summary>
+    /// A write is acknowledged by two replicas. This gives it to the third too, so that any one may survive.
+    /// </summary>
     public static async Task SpreadAsync(Drill drill)
     {
         foreach (var table in Ledger.WithoutLeader)
@@ -24,7 +26,9 @@ internal static class RecoveryProcedures
         }
     }
 
-    /// <summary>Copies the data directories of hosts to the operator's machine, each under a path that is new.</summary>
+    /// <summary>
+    /// Copies the data directories of hosts to the operator's machine, each under a path that is new.
+    /// </summary>
     public static async Task<Dictionary<Host, string>> CollectAsync(Drill drill, IEnumerable<Host> hosts)
     {
         var copies = hosts.ToDictionary(host => host, host => $"/mnt/{host.Id}-{drill.Chance.Next(1_000_000)}");
@@ -39,7 +43,9 @@ internal static class RecoveryProcedures
     public static ShellCommand On(ShellCommand recover, Dictionary<Host, string> copies) =>
         recover.With($"--data {string.Join(',', copies.Values)}");
 
-    /// <summary>Follows the steps after <c>recover</c>. All nodes are stopped, and the lost ones are out of service.</summary>
+    /// <summary>
+    /// Follows the steps after <c>recover</c>. All nodes are stopped, and the lost ones are out of service.
+    /// </summary>
     public static async Task RestartAsync(Drill drill, Dictionary<Host, string> copies, ShellOutput printed)
     {
         var chosen = printed.Find(@"DONE\. (\S+) is now node");

@@ -197,8 +197,8 @@ internal sealed class BackupLocation : IDisposable
     }
 
     /// <summary>
-    /// The backups that may follow a restore's target, of any incarnation: those of the archive, or else the named files
-    /// and those beside them.
+    /// The backups that may follow a restore's target, of any incarnation: those of the archive, or else the named
+    /// files and those beside them.
     /// </summary>
     public async Task<List<LaterFile>> LaterFilesAsync(long revision, DateTimeOffset time, BackupHeader restored)
     {

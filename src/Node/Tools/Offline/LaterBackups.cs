@@ -186,7 +186,9 @@ internal sealed class LaterBackups(
         }
     }
 
-    /// <summary>Returns the revision of the full backup that it has read; null if none after a revision is usable.</summary>
+    /// <summary>
+    /// Returns the revision of the full backup that it has read; null if none after a revision is usable.
+    /// </summary>
     private long? ReadNewestFull(long after) =>
         files
             .Where(file => file.Since is null && file.Revision > after && !_unusable.Contains(file))
