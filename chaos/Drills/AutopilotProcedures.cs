@@ -9,7 +9,9 @@ internal static class AutopilotProcedures
     private const string LeaderlessTables = "autopilot.md#leaderless-tables";
 
     private const string Option = "--replace-dead-voters";
-    private const string Time = "3s";
+
+    /// <summary>A shorter time lets the leader of a busy machine remove a spare that is still starting.</summary>
+    private const string Time = "6s";
 
     public static IReadOnlyList<Procedure> All { get; } =
     [
