@@ -1,8 +1,8 @@
 using System.Collections;
-using System.Collections.Specialized;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
+using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
@@ -89,41 +89,68 @@ internal static class ReadOnlyMembers
     {
         if (MutableCollectionOf(field.FieldType) is { } collection)
         {
-            return (owner, value) => field.SetValue(owner, Copy(value, field, field.GetValue(owner), collection));
+            bool? isOwn = null;
+            return (owner, value) =>
+            {
+                var initial = field.GetValue(owner);
+                isOwn ??= IsCreatedForEach(field, property.Options.GetTypeInfo(owner.GetType()));
+                field.SetValue(owner, Refill(initial, isOwn.Value, field.FieldType, collection, value));
+            };
         }
 
         // A read-only view may show another field, which the type's own methods change.
-        return property.PropertyType.IsAbstract && property.PropertyType.IsAssignableTo(typeof(IEnumerable))
-            ? throw ReadBack.Unreadable(property.DeclaringType, property.Name)
-            : field.SetValue;
+        if (property.PropertyType.IsAbstract && property.PropertyType.IsAssignableTo(typeof(IEnumerable)))
+        {
+            throw ReadBack.Unreadable(property.DeclaringType, property.Name);
+        }
+
+        // A declared column is null until it is set, which must not put a null where the type has none.
+        return (owner, value) =>
+            field.SetValue(owner, value ?? (property.IsGetNullable ? null : field.GetValue(owner)));
+    }
+
+    /// <summary>False if an initializer may name a collection that other objects share.</summary>
+    private static bool IsCreatedForEach(FieldInfo field, JsonTypeInfo owner)
+    {
+        try
+        {
+            return !ReferenceEquals(field.GetValue(Create()), field.GetValue(Create()));
+        }
+        catch (Exception failed) when (failed is not OutOfMemoryException)
+        {
+            // The constructor rejects default arguments.
+            return false;
+        }
+
+        object? Create() => owner.CreateObject?.Invoke() ?? JsonSerializer.Deserialize("{}", owner);
     }
 
     /// <summary>
-    /// Puts stored elements into a collection with the type and comparer of the field's initial one. An initializer may
-    /// name a collection that other objects share, so that one is filled itself only if its owner may observe it.
+    /// Returns a collection of the stored elements. It is the initial one if the object owns that, because the
+    /// constructor may have wrapped it or subscribed to it.
     /// </summary>
-    private static object? Copy(object? elements, FieldInfo field, object? initial, Type collection)
+    private static object? Refill(object? initial, bool isOwn, Type declared, Type collection, object? elements)
     {
-        if (initial is null && (elements is null || field.FieldType.IsInstanceOfType(elements)))
+        if (initial is null && (elements is null || declared.IsInstanceOfType(elements)))
         {
             return elements;
         }
 
-        var type = initial?.GetType() ?? field.FieldType;
+        var type = initial?.GetType() ?? declared;
         if (MutableCollectionOf(type) is null)
         {
             return elements ?? initial;
         }
 
-        var copy = initial is INotifyCollectionChanged ? initial : CreateLike(initial, type);
-        _ = collection.GetMethod(nameof(ICollection<>.Clear))!.Invoke(copy, parameters: null);
+        var target = (isOwn ? initial : null) ?? CreateLike(initial, type);
+        _ = collection.GetMethod(nameof(ICollection<>.Clear))!.Invoke(target, parameters: null);
         var add = collection.GetMethod(nameof(ICollection<>.Add))!;
         foreach (var element in elements as IEnumerable ?? Array.Empty<object>())
         {
-            _ = add.Invoke(copy, [element]);
+            _ = add.Invoke(target, [element]);
         }
 
-        return copy;
+        return target;
     }
 
     private static object? CreateLike(object? initial, Type type) =>

@@ -70,12 +70,13 @@ internal sealed class PatchPath
                 ? new JsonSerializerOptions(_options) { NumberHandling = numbers }
                 : _options;
         var type = options.GetTypeInfo(_declared);
+        var json = JsonSerializer.SerializeToUtf8Bytes(typed, type);
         if (readsBack)
         {
-            ReadBack.Check(typed, type);
+            ReadBack.Check(typed, json, type);
         }
 
-        return JsonSerializer.SerializeToUtf8Bytes(typed, type);
+        return json;
     }
 
     // The compiler widens a path to a short or a byte if the value is a literal.

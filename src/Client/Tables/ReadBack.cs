@@ -22,21 +22,33 @@ internal static class ReadBack
 
     internal static bool Applies(JsonTypeInfo type) => type.Options == CheckedOptions;
 
-    /// <summary>Returns the row, unless its metadata is ours and can't read it back.</summary>
+    /// <summary>Serializes a row, and checks it if its metadata is ours.</summary>
+    internal static byte[] Serialize<T>(T row, JsonTypeInfo<T> type)
+    {
+        var json = JsonSerializer.SerializeToUtf8Bytes(row, type);
+        if (Applies(type))
+        {
+            Check(row, json, type);
+        }
+
+        return json;
+    }
+
+    /// <summary>Checks a row that its caller serializes in another way.</summary>
     internal static T Checked<T>(T row, JsonTypeInfo<T> type)
     {
         if (Applies(type))
         {
-            Check(row, TypedJson.Explicit(type));
+            _ = Serialize(row, type);
         }
 
         return row;
     }
 
+    /// <summary>Takes the JSON that will be sent, because a lazy sequence may give its elements only once.</summary>
     /// <exception cref="NotSupportedException">A read would fail, or give another value.</exception>
-    internal static void Check(object? value, JsonTypeInfo type)
+    internal static void Check(object? value, byte[] written, JsonTypeInfo type)
     {
-        var written = JsonSerializer.SerializeToUtf8Bytes(value, type);
         byte[] read;
         try
         {
@@ -64,8 +76,9 @@ internal static class ReadBack
 
     internal static NotSupportedException Unreadable(Type type, string path) =>
         new(
-            $"{type.Name}'s property {path} would not be read back from a row as it is. Give it a plain setter, which "
-                + "may be private. Or mark it [JsonIgnore], and any field that has its data [JsonInclude]."
+            $"{type.Name}'s property {path} would not be read back from a row as it is. It needs a setter, which may be "
+                + "private, and no other setter may change it. Or mark it [JsonIgnore], and any field that has its "
+                + "data [JsonInclude]."
         );
 
     internal static bool IsOnlyWritten(JsonPropertyInfo? property) =>
@@ -78,9 +91,7 @@ internal static class ReadBack
         IEnumerable<string?> paths = (written, read, again) switch
         {
             (JsonObject fields, JsonObject found, JsonObject later) => fields
-                .Concat(found)
                 .Select(static field => field.Key)
-                .Distinct()
                 .Where(name => !IsOnlyWritten(shape.Property(fields, name)))
                 .Select(name =>
                     FindLoss(fields[name], found[name], later[name], shape.Field(fields, name), $"{path}.{name}")

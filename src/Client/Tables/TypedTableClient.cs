@@ -1,6 +1,5 @@
 using System.ComponentModel;
 using System.Runtime.CompilerServices;
-using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
@@ -188,7 +187,7 @@ public class TableClient<T>
         return new TypedPatch<T>(Rows, TypedJson.WithRequired(_type)).SendAsync(
             read,
             baseline,
-            changed,
+            ReadBack.Checked(changed, _type),
             options ?? WriteOptions.Default,
             cancellation
         );
@@ -211,7 +210,13 @@ public class TableClient<T>
         T value,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => Rows.PatchAsync(key, MergePatch.Bytes(MergePatch.Full(value, _type)), options, cancellation);
+    ) =>
+        Rows.PatchAsync(
+            key,
+            MergePatch.Bytes(MergePatch.Full(ReadBack.Checked(value, _type), _type)),
+            options,
+            cancellation
+        );
 
     /// <summary>
     /// Atomically changes sums and sets of a row in a merged table without a leader. Changes that add create a missing
@@ -352,5 +357,5 @@ public class TableClient<T>
         }
     }
 
-    private byte[] Json(T value) => JsonSerializer.SerializeToUtf8Bytes(ReadBack.Checked(value, _type), _type);
+    private byte[] Json(T value) => ReadBack.Serialize(value, _type);
 }

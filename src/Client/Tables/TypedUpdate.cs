@@ -65,7 +65,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
             return null;
         }
 
-        var json = JsonSerializer.SerializeToUtf8Bytes(ReadBack.Checked(changed!, type), type);
+        var json = ReadBack.Serialize(changed!, type);
         if (JsonNode.Parse(json) is not JsonObject after)
         {
             // The node rejects it.

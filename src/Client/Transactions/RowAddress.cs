@@ -112,7 +112,7 @@ public readonly record struct RowAddress
     /// <param name="options">Only the time to live and the lease are used.</param>
     public Operation<WrittenRow> PutJson<T>(T value, JsonTypeInfo<T> type, WriteOptions? options = null)
     {
-        var json = JsonSerializer.SerializeToUtf8Bytes(ReadBack.Checked(value, type), type);
+        var json = ReadBack.Serialize(value, type);
         var put = Put(json, options);
         put.Omitted = OmittedValues.Of(Table, value, type, json);
         return put;

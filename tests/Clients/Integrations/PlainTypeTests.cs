@@ -74,6 +74,28 @@ public sealed class PlainTypeTests : AccountTests
     }
 
     [Fact]
+    public async Task Reading_fills_the_list_that_a_constructor_has_wrapped()
+    {
+        await StoreAsync("{'items':[1,2]}");
+
+        var watched = (await Client.Table<Watched>("t").GetAsync("1", null, Cancellation)).Row!.Value;
+
+        Assert.Equal(2, watched.Count());
+    }
+
+    [Fact]
+    public async Task Put_stores_a_sequence_that_gives_its_elements_once()
+    {
+        await StoreAsync("{}");
+        HashSet<int> seen = [];
+
+        var crate = new Crate<IEnumerable<int>>(Enumerable.Range(1, 2).Where(seen.Add));
+        await Client.Table<Crate<IEnumerable<int>>>("t").PutAsync("1", crate, null, Cancellation);
+
+        Assert.Equal("{'content':[1,2]}", await StoredAsync());
+    }
+
+    [Fact]
     public void Type_with_a_view_that_cannot_be_read_back_is_rejected()
     {
         var failed = Assert.Throws<NotSupportedException>(() => Client.Table<Shelf>("t"));
@@ -216,6 +238,17 @@ public sealed class PlainTypeTests : AccountTests
         public DateTime? Ends { get; } = DateTime.UtcNow;
 
         public DateTime Reminder => Ends ?? DateTime.UnixEpoch.AddYears(50);
+    }
+
+    private sealed class Watched
+    {
+        private readonly System.Collections.ObjectModel.ReadOnlyCollection<int> _view;
+
+        public Watched() => _view = Items.AsReadOnly();
+
+        public List<int> Items { get; } = [];
+
+        public int Count() => _view.Count;
     }
 
     private static class Defaults
