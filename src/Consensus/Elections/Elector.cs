@@ -85,6 +85,9 @@ internal sealed partial class Elector(
     /// <inheritdoc cref="ElectionRules.WantsToLead"/>
     public bool WantsToLead => Locked(() => rules.WantsToLead(View));
 
+    /// <summary>Whether a campaign has begun, even if it has yet to raise the term.</summary>
+    public bool IsCampaigning => Locked(() => !_campaigning.IsCompleted);
+
     /// <summary>The last responses of the other voters, as text for operators.</summary>
     public string LastResponses => Locked(() => _lastResponses);
 

@@ -132,11 +132,14 @@ internal sealed partial class LeadershipChanges(
         {
             // Tell the operator what the other voters last responded.
             var responses = elector.LastResponses;
+
+            // First, so that no campaign begins after the result has said that there was none.
+            elector.RequestCampaign(isRequested: false);
             return new LeadershipResult.Rejected(
                 $"{options.Self.Id} was not elected{(responses.Length > 0 ? $": {responses}" : "")}"
             )
             {
-                HasCampaign = raft.Term != term,
+                HasCampaign = elector.IsCampaigning || raft.Term != term,
             };
         }
         finally
