@@ -78,7 +78,8 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
 
     /// <summary>
     /// Marks the nodes whose cluster id differs from the majority's. A node that lost its disk and knows no other node
-    /// starts a new cluster, which must not be mistaken for this one.
+    /// starts a new cluster, which must not be mistaken for this one. So nodes without any write never outvote one
+    /// that has data.
     /// </summary>
     internal static IEnumerable<NodeView> MarkForeignNodes(IReadOnlyCollection<NodeView> views)
     {
@@ -86,7 +87,13 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
             .Select(view => view.Status)
             .OfType<ClusterStatus>()
             .GroupBy(status => status.Id)
-            .MaxBy(cluster => (cluster.Count(), cluster.Max(status => status.Members.Count)))
+            .MaxBy(cluster =>
+                (
+                    cluster.Any(status => status.Revision > 0),
+                    cluster.Count(),
+                    cluster.Max(status => status.Members.Count)
+                )
+            )
             ?.Key;
         return views.Select(view =>
             view.Status is null || view.Status.Id == majorityClusterId
