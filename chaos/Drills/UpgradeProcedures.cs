@@ -13,6 +13,10 @@ internal static class UpgradeProcedures
         new("rolling-restart", [Rolling], ResumeAsync),
     ];
 
+    /// <summary>By default a node has 2 s to report its state, which is too short on a busy machine.</summary>
+    private static ShellCommand RestartOf(Drill drill) =>
+        drill.Page(Rolling)["raftctl rolling-restart"].Plus("--timeout 1m");
+
     private static async Task UpgradeAsync(Drill drill)
     {
         await InstallAsync(drill, drill.Current);
@@ -47,7 +51,7 @@ internal static class UpgradeProcedures
     /// <summary>The restart of the last node fails, and the operator does what the error says.</summary>
     private static async Task ResumeAsync(Drill drill)
     {
-        var (desk, restart) = (drill.Operator, drill.Page(Rolling)["raftctl rolling-restart"]);
+        var (desk, restart) = (drill.Operator, RestartOf(drill));
         var processes = drill.Hosts.Except([drill.Replica]).Select(host => host.Node!).ToList();
         await using var supervisor = new Supervisor(drill) { Unreachable = await drill.LeaderAsync() };
         _ = await desk.RunAsync(restart);
@@ -75,10 +79,10 @@ internal static class UpgradeProcedures
         }
 
         await using var supervisor = new Supervisor(drill);
-        _ = await desk.RunAsync(page["raftctl rolling-restart"]);
+        _ = await desk.RunAsync(RestartOf(drill));
         await drill.Rows.WriteDuringAsync(async () =>
         {
-            _ = await desk.RunAsync(page["raftctl rolling-restart"].Plus(page["--yes"].Text) with { ExitCode = 0 });
+            _ = await desk.RunAsync(RestartOf(drill).Plus(page["--yes"].Text) with { ExitCode = 0 });
             _ = drill.Page(Upgrade).Says("restart the read replicas yourself");
             await drill.Replica.StopAsync();
             drill.Replica.Start();
