@@ -20,6 +20,12 @@ internal static class ExclusionMessages
         + "stop the copies, and let each original that has followed them join again with an empty data directory "
         + "(docs/operate/members.md)";
 
+    /// <summary>The message for a former only voter, whose cluster has grown since its directory was copied.</summary>
+    public static string OldCopy(string node, string member) =>
+        $"the data directory of {node} is an old copy: it has {node} as the only voter, but {member} is in a later "
+        + "list of members, which has a leader. Move the directory aside, and start this node with an empty one and "
+        + "--join (docs/operate/members.md)";
+
     public static string Unconfirmed(string caller) =>
         $"this node rejects {caller}, which may be a clone: no known member confirms its address. If the cluster "
         + $"added or moved {caller} while this node was away, restart this node with the current --members or --join. "

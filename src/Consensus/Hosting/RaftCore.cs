@@ -211,7 +211,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         // Members.
         Callers = new CallerMembership(configurations, log, progress);
         Forks = new ForkDetector(options, Callers, ReportMembers, linkTo, time);
-        Clones = new CloneGate(self, peers, Callers, Forks, new(options, Callers, Forks, linkTo, time, logger));
+        Clones = new CloneGate(self, peers, Callers, Forks, new(options, Callers, Forks, linkTo, time, logger), stop);
         Claim = new NameClaim(options, Callers, Forks, RollbackDetector, linkTo, stop, time, logger);
         ConfigurationWatch = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
         var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin)

@@ -118,7 +118,8 @@ internal static partial class StartChecks
         options.Rebuild && storage.Newest.Configuration.Members.Length == 1 && !IsBeingRebuilt(storage)
             ? new StartFault(
                 ExitCode.Usage,
-                "--rebuild needs other nodes: this is a single-node cluster, and no other node has its rows"
+                "--rebuild needs other nodes: this is a single-node cluster, and no other node has its rows. If the "
+                    + "directory is a copy from before the cluster grew, start with an empty one and --join"
             )
             : null;
 

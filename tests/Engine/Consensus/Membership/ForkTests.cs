@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
@@ -66,6 +67,34 @@ public sealed class ForkTests
             cluster.Running,
             id => cluster.Stopped(id).IsCompleted || cluster[id].Removed.IsCompleted
         );
+    }
+
+    [Fact, Long]
+    public async Task Old_copy_of_the_only_member_exits_once_the_others_reach_it()
+    {
+        await using var cluster = await TestCluster.StartAsync(1);
+        var founders = cluster.Members;
+        await PutAsync(cluster, Durability.Quorum);
+        await cluster.StopAsync("n1");
+        CopyDirectory(cluster.FolderOf("n1"), cluster.FolderOf("copy"));
+        await cluster.StartAsync("n1");
+        await cluster.JoinAsync("n2", Promotion.Auto, Cancellation);
+        await cluster.JoinAsync("n3", Promotion.Auto, Cancellation);
+        await Eventually.HoldsAsync(
+            "all nodes know of three voters",
+            () => cluster.Nodes.All(node => node.Core.Callers.Committed.Configuration.Voters.Count() == 3)
+        );
+        await cluster.StopAsync("n1");
+        Directory.Delete(cluster.FolderOf("n1"), recursive: true);
+        Directory.Move(cluster.FolderOf("copy"), cluster.FolderOf("n1"));
+        await PutAsync(cluster, Durability.Quorum);
+
+        await cluster.StartAsync("n1", members: founders);
+
+        Assert.Equal(ExitCode.Corrupt, (await cluster.Stopped("n1").WaitAsync(Cancellation)).Code);
+        await cluster.StopAsync("n1");
+        await PutAsync(cluster, Durability.Quorum);
+        Assert.False(cluster.Stopped("n2").IsCompleted || cluster.Stopped("n3").IsCompleted);
     }
 
     [Fact, Long]
