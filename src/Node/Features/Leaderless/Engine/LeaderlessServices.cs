@@ -109,7 +109,11 @@ internal sealed record LeaderlessServices(
         }
 
         // A placed table has n replicas. It rejects requests while a restore has yet to load its rows.
-        return Layouts.Of(table.Created) is { IsLoading: true } ? new RowOutcome.NotLoaded() : options.CheckAgainst(n);
+        // While this node catches up, n may be that of an old definition.
+        return Layouts.Of(table.Created) is { IsLoading: true } ? new RowOutcome.NotLoaded()
+            : options.CheckAgainst(n) is not { } rejection ? null
+            : Local.IsCatchingUp ? new RowOutcome.CatchingUp()
+            : rejection;
     }
 
     public IncomingMerge PrepareMerge(in ReplicaRequest write) => new(write, this);
