@@ -24,8 +24,10 @@ internal static partial class ProtectionChecks
             return unwritten;
         }
 
-        // Without TLS, the option reader accepts only an http URL. So one that is given asks for plain HTTP.
-        var asksForHttp = options.SpecifiedValues.Any(static option => option.Name is "http" or "members");
+        // Without TLS, the option reader accepts only an http URL. So one that is given asks for plain HTTP, unless
+        // the network can reach it: an old unit file has such a URL too.
+        var asksForHttp =
+            options.SpecifiedValues.Any(static option => option.Name is "http" or "members") && IsLoopback(options);
         var (last, next) = (folder.Identity.LastStart!, LastStart.Of(options));
         var dropped = string.Join(" and ", last.DroppedBy(next, asksForHttp));
         if (dropped.Length == 0)
@@ -79,7 +81,10 @@ internal static partial class ProtectionChecks
     private static bool IsLocalTestCopy(NodeOptions options, NodeIdentity identity) =>
         identity.LastStart is { Restored: true }
         && !LastStart.IsRemote(identity.SelfIn(members: null))
-        && !LastStart.IsRemote(new Member(options.Node, options.Http, options.Peer))
+        && IsLoopback(options);
+
+    private static bool IsLoopback(NodeOptions options) =>
+        !LastStart.IsRemote(new Member(options.Node, options.Http, options.Peer))
         && IPAddress.IsLoopback(options.Listen ?? IPAddress.Loopback);
 
     private static LastStart InferLastStart(NodeOptions options, DataFolder folder)

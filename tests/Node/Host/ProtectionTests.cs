@@ -57,6 +57,7 @@ public sealed class ProtectionTests : IDisposable
     [InlineData("http tls optional tokens", "tokens", ExitCode.Ok)]
     [InlineData("remote-https tls tokens", "tls optional tokens", ExitCode.Usage)]
     [InlineData("remote-https tls tokens", "tls tokens", ExitCode.Address)]
+    [InlineData("remote-https tls tokens standing", "remote-http tokens standing", ExitCode.Usage)]
     [InlineData("remote-http insecure", "", ExitCode.Address)]
     [InlineData("remote-peer", "", ExitCode.Usage)]
     public async Task Restart_needs_the_protection_of_the_last_start(string first, string next, int code)
@@ -65,6 +66,27 @@ public sealed class ProtectionTests : IDisposable
 
         Assert.Equal(code, await RunAsync(next));
         Assert.Equal(code, await RunAsync(next));
+    }
+
+    [Fact, Long]
+    public async Task Member_on_a_new_disk_needs_the_tokens_that_the_others_require()
+    {
+        await using var first = Start("http tokens");
+        await first.DoAsync("PUT /v1/kv/a secret", Admin);
+        var other = TestNode.Members(1)[0];
+        var members = $"n1=http://{_self.Url.Authority}/{_self.Peer},n2=http://{other.Url.Authority}/{other.Peer}";
+
+        await using var second = Start([
+            "--node",
+            "n2",
+            "--data",
+            _folder.Sub("new"),
+            "--members",
+            members,
+            .. Expand("standing"),
+        ]);
+
+        Assert.Equal(ExitCode.Usage, await second.Exited);
     }
 
     [Fact, Long]
