@@ -93,7 +93,7 @@ internal static class ReadOnlyMembers
             return (owner, value) =>
             {
                 var initial = field.GetValue(owner);
-                isOwn ??= IsCreatedForEach(field, property.Options.GetTypeInfo(owner.GetType()));
+                isOwn ??= !ReferenceEquals(initial, InTwinOf(owner, field, property.Options) ?? initial);
                 field.SetValue(owner, Refill(initial, isOwn.Value, field.FieldType, collection, value));
             };
         }
@@ -109,20 +109,31 @@ internal static class ReadOnlyMembers
             field.SetValue(owner, value ?? (property.IsGetNullable ? null : field.GetValue(owner)));
     }
 
-    /// <summary>False if an initializer may name a collection that other objects share.</summary>
-    private static bool IsCreatedForEach(FieldInfo field, JsonTypeInfo owner)
+    /// <summary>
+    /// The field of another object that is constructed from the same arguments. If that has the same collection, an
+    /// initializer names one that objects share. Null if there can be no such object.
+    /// </summary>
+    private static object? InTwinOf(object owner, FieldInfo field, JsonSerializerOptions options)
     {
+        var type = options.GetTypeInfo(owner.GetType());
         try
         {
-            return !ReferenceEquals(field.GetValue(Create()), field.GetValue(Create()));
+            object?[] arguments =
+            [
+                .. type
+                    .Properties.Where(static one => one.AssociatedParameter is { IsMemberInitializer: false })
+                    .OrderBy(static one => one.AssociatedParameter!.Position)
+                    .Select(one => one.Get?.Invoke(owner)),
+            ];
+            return field.GetValue(
+                type.CreateObject?.Invoke() ?? (type.ConstructorAttributeProvider as ConstructorInfo)?.Invoke(arguments)
+            );
         }
         catch (Exception failed) when (failed is not OutOfMemoryException)
         {
-            // The constructor rejects default arguments.
-            return false;
+            // A getter has changed an argument into one that the constructor rejects.
+            return null;
         }
-
-        object? Create() => owner.CreateObject?.Invoke() ?? JsonSerializer.Deserialize("{}", owner);
     }
 
     /// <summary>

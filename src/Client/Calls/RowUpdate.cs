@@ -110,8 +110,8 @@ internal static class RowUpdate
     {
         var values = versions.ConvertAll(version => version.Deserialize(type)!);
         var before = values.ConvertAll(value => Columns(value, type));
-        var merged = ReadBack.Checked(merge(values), type);
-        var after = Columns(merged, type);
+        var merged = merge(values);
+        var after = ReadBack.Checked(Columns(merged, type), merged, type);
         var baseVersion = Math.Max(0, before.FindIndex(one => JsonNode.DeepEquals(one, after)));
         return MergePatch.Bytes(
             versions.Count == 0

@@ -34,15 +34,15 @@ internal static class ReadBack
         return json;
     }
 
-    /// <summary>Checks a row that its caller serializes in another way.</summary>
-    internal static T Checked<T>(T row, JsonTypeInfo<T> type)
+    /// <summary>Checks the columns that a caller has made of a row, and returns them.</summary>
+    internal static JsonObject Checked<T>(JsonObject columns, T row, JsonTypeInfo<T> type)
     {
         if (Applies(type))
         {
-            _ = Serialize(row, type);
+            Check(row, MergePatch.Bytes(columns), type);
         }
 
-        return row;
+        return columns;
     }
 
     /// <summary>Takes the JSON that will be sent, because a lazy sequence may give its elements only once.</summary>

@@ -5,7 +5,7 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftCluster.Client;
 
 /// <summary>Stores the changes that a caller has made to a typed row since it was read.</summary>
-internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
+internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, JsonTypeInfo<T> ofTable)
 {
     internal async Task<PutResult> SendAsync(
         Row<T> read,
@@ -22,6 +22,7 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type)
             : Parse(isInPlace ? baseline.Written : baseline.JsonFor(options.Idempotency));
         var before = baseline is null ? stored : AsTyped(stored);
         var (held, after) = (TypedJson.Changed(read.Value, type, before), TypedJson.Changed(changed, type, before));
+        _ = ReadBack.Checked(after, changed, ofTable);
         var names = stored.Select(static column => column.Key).ToHashSet(StringComparer.OrdinalIgnoreCase);
         if (isInPlace)
         {

@@ -184,10 +184,10 @@ public class TableClient<T>
             return PatchAsync(read.Key, changed, options, cancellation);
         }
 
-        return new TypedPatch<T>(Rows, TypedJson.WithRequired(_type)).SendAsync(
+        return new TypedPatch<T>(Rows, TypedJson.WithRequired(_type), _type).SendAsync(
             read,
             baseline,
-            ReadBack.Checked(changed, _type),
+            changed,
             options ?? WriteOptions.Default,
             cancellation
         );
@@ -213,7 +213,7 @@ public class TableClient<T>
     ) =>
         Rows.PatchAsync(
             key,
-            MergePatch.Bytes(MergePatch.Full(ReadBack.Checked(value, _type), _type)),
+            MergePatch.Bytes(ReadBack.Checked(MergePatch.Full(value, _type), value, _type)),
             options,
             cancellation
         );

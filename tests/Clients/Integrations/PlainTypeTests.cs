@@ -76,21 +76,33 @@ public sealed class PlainTypeTests : AccountTests
     [Fact]
     public async Task Reading_fills_the_list_that_a_constructor_has_wrapped()
     {
-        await StoreAsync("{'items':[1,2]}");
+        await StoreAsync("{'name':'a','items':[1,2]}");
 
         var watched = (await Client.Table<Watched>("t").GetAsync("1", null, Cancellation)).Row!.Value;
 
         Assert.Equal(2, watched.Count());
     }
 
-    [Fact]
-    public async Task Put_stores_a_sequence_that_gives_its_elements_once()
+    [Theory]
+    [InlineData("put")]
+    [InlineData("patch by key")]
+    [InlineData("patch by row")]
+    public async Task Write_stores_a_sequence_that_gives_its_elements_once(string call)
     {
         await StoreAsync("{}");
+        var crates = Client.Table<Crate<IEnumerable<int>>>("t");
+        var read = (await crates.GetAsync("1", null, Cancellation)).Row!;
         HashSet<int> seen = [];
-
         var crate = new Crate<IEnumerable<int>>(Enumerable.Range(1, 2).Where(seen.Add));
-        await Client.Table<Crate<IEnumerable<int>>>("t").PutAsync("1", crate, null, Cancellation);
+
+        await (
+            call switch
+            {
+                "put" => crates.PutAsync("1", crate, null, Cancellation),
+                "patch by key" => crates.PatchAsync("1", crate, null, Cancellation),
+                _ => crates.PatchAsync(read, crate, null, Cancellation),
+            }
+        );
 
         Assert.Equal("{'content':[1,2]}", await StoredAsync());
     }
@@ -244,7 +256,13 @@ public sealed class PlainTypeTests : AccountTests
     {
         private readonly System.Collections.ObjectModel.ReadOnlyCollection<int> _view;
 
-        public Watched() => _view = Items.AsReadOnly();
+        public Watched(string name)
+        {
+            ArgumentNullException.ThrowIfNull(name);
+            (Name, _view) = (name, Items.AsReadOnly());
+        }
+
+        public string Name { get; }
 
         public List<int> Items { get; } = [];
 
