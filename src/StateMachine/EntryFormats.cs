@@ -121,6 +121,12 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="SiteAttempt"/>, and the outcomes of other sites.</summary>
     public const byte OfReceipts = 9;
 
+    /// <summary>
+    /// The oldest format whose readers keep the expired values of shared rows until all sites have them, and forget the
+    /// tombstones of merged rows.
+    /// </summary>
+    public const byte OfLateErasure = 10;
+
     /// <summary>The oldest format whose readers know that a shared row's version may be on a client's lease.</summary>
     public const byte OfHeldVersions = 6;
 

@@ -11,6 +11,7 @@ namespace RaftCluster.Tests.Node.Features.Sites;
 public sealed class PageFormatTests
 {
     [Theory]
+    [InlineData(10, 7)]
     [InlineData(9, 6)]
     [InlineData(8, 5)]
     [InlineData(6, 3)]

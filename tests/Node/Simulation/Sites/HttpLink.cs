@@ -87,7 +87,7 @@ internal sealed class HttpLink(LinkedSites sites, object from, ProcessTime time)
             var accept = http.Request.Headers.Accept.ToString();
             sites.Deltas += changes.Count(static change => change.Kind == SiteChangeKind.Delta);
             sites.PagesWithoutDeltas +=
-                accept.Contains($"format={PageFormats.Sixth}", StringComparison.Ordinal)
+                accept.Contains($"format={PageFormats.Seventh}", StringComparison.Ordinal)
                 && !accept.Contains("deltas=1", StringComparison.Ordinal)
                     ? 1
                     : 0;

@@ -40,6 +40,9 @@ internal static class PageFormats
     /// <summary>Adds the receipts of writes with idempotency keys. A site accepts it from state version 9 on.</summary>
     public const byte Sixth = 6;
 
+    /// <summary>Adds the values of expired writes. A site accepts it from state version 10 on.</summary>
+    public const byte Seventh = 7;
+
     /// <summary>The last format that came with new merge rules.</summary>
     public const byte OfNewestRules = Fourth;
 
@@ -56,7 +59,8 @@ internal static class PageFormats
     public static byte OfNode(int stateVersion) =>
         stateVersion switch
         {
-            >= EntryFormats.OfReceipts => Sixth,
+            >= EntryFormats.OfLateErasure => Seventh,
+            EntryFormats.OfReceipts => Sixth,
             EntryFormats.OfFailovers => Fifth,
             StateVersionOfFourth => Fourth,
             StateVersionOfThird => Third,

@@ -58,7 +58,7 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
     /// <param name="accepted">The newest format that this site accepts.</param>
     /// <exception cref="LinkException">The page is malformed, or in a newer format.</exception>
     /// <exception cref="JsonException">Its head can't be read.</exception>
-    public static SitePage Read(ReadOnlyMemory<byte> page, byte accepted = PageFormats.Sixth)
+    public static SitePage Read(ReadOnlyMemory<byte> page, byte accepted = PageFormats.Seventh)
     {
         if (page.Span is [var format, ..] && format > accepted)
         {
