@@ -20,14 +20,16 @@ internal static class ReadOnlyMembers
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     /// <summary>Null for a member that needs none, such as a computed property.</summary>
+    /// <param name="property">The member.</param>
+    /// <param name="hasArguments">Whether a read passes stored values to the constructor of its type.</param>
     /// <exception cref="NotSupportedException">The member has data that can't be read back.</exception>
-    internal static Action<object, object?>? SetterOf(JsonPropertyInfo property) =>
+    internal static Action<object, object?>? SetterOf(JsonPropertyInfo property, bool hasArguments) =>
         property.AttributeProvider switch
         {
             _ when property.AssociatedParameter is not null || ReadBack.IsOnlyWritten(property) => null,
             PropertyInfo { SetMethod: not null } settable => settable.SetValue,
-            PropertyInfo getOnly when FieldBehind(getOnly) is { } field => SetterOf(property, field),
-            FieldInfo field => SetterOf(property, field),
+            PropertyInfo getOnly when FieldBehind(getOnly) is { } field => SetterOf(property, field, hasArguments),
+            FieldInfo field => SetterOf(property, field, hasArguments),
             _ => null,
         };
 
@@ -85,8 +87,11 @@ internal static class ReadOnlyMembers
         MutableCollectionOf(field) is { } collection
         && property.IsAssignableTo(typeof(IEnumerable<>).MakeGenericType(collection.GenericTypeArguments));
 
-    private static Action<object, object?> SetterOf(JsonPropertyInfo property, FieldInfo field)
+    private static Action<object, object?> SetterOf(JsonPropertyInfo property, FieldInfo field, bool hasArguments)
     {
+        // Nothing tells "Full { get; } = First + Last" from "Id { get; } = Guid.NewGuid()". Reading the first would
+        // keep it outdated after a patch of First, and not reading the second would replace it.
+        var mayBeDerived = hasArguments && field.IsInitOnly;
         if (MutableCollectionOf(field.FieldType) is { } collection)
         {
             bool? isOwn = null;
@@ -94,6 +99,11 @@ internal static class ReadOnlyMembers
             {
                 var initial = field.GetValue(owner);
                 isOwn ??= !ReferenceEquals(initial, InTwinOf(owner, field, property.Options) ?? initial);
+                if (mayBeDerived && isOwn.Value && initial is IEnumerable filled && filled.Cast<object>().Any())
+                {
+                    throw Ambiguous(property);
+                }
+
                 field.SetValue(owner, Refill(initial, isOwn.Value, field.FieldType, collection, value));
             };
         }
@@ -104,10 +114,22 @@ internal static class ReadOnlyMembers
             throw ReadBack.Unreadable(property.DeclaringType, property.Name);
         }
 
+        if (mayBeDerived)
+        {
+            throw Ambiguous(property);
+        }
+
         // A declared column is null until it is set, which must not put a null where the type has none.
         return (owner, value) =>
             field.SetValue(owner, value ?? (property.IsGetNullable ? null : field.GetValue(owner)));
     }
+
+    private static NotSupportedException Ambiguous(JsonPropertyInfo property) =>
+        new(
+            $"{property.DeclaringType.Name}'s property {property.Name} is read-only, and its constructor may derive it "
+                + "from other properties. To read it from the row, give it a setter, such as 'private init'. To derive "
+                + "it, compute it in its getter, or mark it [JsonIgnore]."
+        );
 
     /// <summary>
     /// The field of another object that is constructed from the same arguments. If that has the same collection, an

@@ -47,9 +47,10 @@ internal static class WebJson
 
     private static void KeepAllData(JsonTypeInfo type)
     {
+        var hasArguments = type.Properties.Any(static one => one.AssociatedParameter is { IsMemberInitializer: false });
         foreach (var property in type.Properties.Where(static one => one is { Get: not null, Set: null }))
         {
-            property.Set = ReadOnlyMembers.SetterOf(property);
+            property.Set = ReadOnlyMembers.SetterOf(property, hasArguments);
         }
 
         if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })

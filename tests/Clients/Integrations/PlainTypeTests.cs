@@ -116,6 +116,20 @@ public sealed class PlainTypeTests : AccountTests
     }
 
     [Fact]
+    public async Task Property_that_a_constructor_may_derive_is_rejected_and_never_read_outdated()
+    {
+        await StoreAsync("{'text':'new text','words':['old']}");
+
+        var value = Assert.Throws<NotSupportedException>(() => Client.Table<Person>("t"));
+        var list = await Assert.ThrowsAsync<NotSupportedException>(() =>
+            Client.Table<Sentence>("t").GetAsync("1", null, Cancellation)
+        );
+
+        Assert.Contains("property full is read-only", value.Message, StringComparison.Ordinal);
+        Assert.Contains("property words is read-only", list.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Value_that_would_not_be_read_back_is_rejected_by_each_write()
     {
         await StoreAsync("{'name':'a'}");
@@ -245,8 +259,20 @@ public sealed class PlainTypeTests : AccountTests
         public static Email Of(string address) => new(address);
     }
 
-    private sealed record Trial(int Seats)
+    private sealed record Person(string First, string Last)
     {
+        public string Full { get; } = $"{First} {Last}";
+    }
+
+    private sealed record Sentence(string Text)
+    {
+        public List<string> Words { get; } = [.. Text.Split(' ')];
+    }
+
+    private sealed record Trial
+    {
+        public int Seats { get; init; }
+
         public DateTime? Ends { get; } = DateTime.UtcNow;
 
         public DateTime Reminder => Ends ?? DateTime.UnixEpoch.AddYears(50);
