@@ -43,6 +43,9 @@ internal sealed class ApplyLoop(
     /// </summary>
     private const int MaxBytesBehind = 64 << 10;
 
+    /// <summary>A busy machine may keep the low-priority thread waiting, but hardly this long for one entry.</summary>
+    private static readonly TimeSpan _overdueAfter = TimeSpan.FromSeconds(5);
+
     private readonly Lock _gate = new();
 
     // Held while entries are being applied.
@@ -54,7 +57,8 @@ internal sealed class ApplyLoop(
     private LowPriorityThread? _lowPriorityThread;
 
     private volatile bool _closed;
-    private long _urgentEntry;
+    private long _entry;
+    private long _entryStartedAt;
     private long _term;
 
     private enum Runner
@@ -87,10 +91,14 @@ internal sealed class ApplyLoop(
     public AttemptTracker? Attempts { private get; init; }
 
     /// <summary>
-    /// The index of the entry that is being applied at normal priority; 0 for none. The low-priority thread does not
-    /// count, because a busy machine may keep it waiting for any time.
+    /// The index of the entry that is being applied; 0 for none. One that nobody needs yet counts only once it is
+    /// overdue.
     /// </summary>
-    public long UrgentEntry => Volatile.Read(ref _urgentEntry);
+    public long UrgentEntry =>
+        Volatile.Read(ref _entry) is not 0 and var entry
+        && (_runner == Runner.Pool || time.GetElapsedTime(Volatile.Read(ref _entryStartedAt)) >= _overdueAfter)
+            ? entry
+            : 0;
 
     // Whether to apply at normal priority: a caller waits, or the backlog is too large.
     private bool IsUrgent =>
@@ -257,7 +265,8 @@ internal sealed class ApplyLoop(
         // The applied time is that of the last write, so it is 0 before the first.
         var isFirstWrite = entry.Kind == LogEntryKind.Command && machine.Applied.Time == 0;
         FailStop.ApplyingEntry = entry.Kind == LogEntryKind.Command ? entry.Index : 0;
-        Volatile.Write(ref _urgentEntry, runner == Runner.Pool ? entry.Index : 0);
+        Volatile.Write(ref _entryStartedAt, started);
+        Volatile.Write(ref _entry, entry.Index);
         // Other entries (a leader's empty one, a configuration) change no rows, and only move the position.
         var outcomes = machine.Apply(
             entry.Index,
@@ -265,7 +274,7 @@ internal sealed class ApplyLoop(
             entry.Kind == LogEntryKind.Command ? entry.Payload : default
         );
         FailStop.ApplyingEntry = 0;
-        Volatile.Write(ref _urgentEntry, 0);
+        Volatile.Write(ref _entry, 0);
         measures.ApplyTook?.Invoke(time.GetElapsedTime(started));
         if (isFirstWrite)
         {

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Writes;
@@ -61,6 +62,24 @@ public sealed class ApplyLoopTests
         await follower.Machine.AtEntry;
 
         Assert.Equal(["raft-apply"], follower.Machine.Threads);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Hung_entry_is_shown_to_the_disk_watch_once_it_is_awaited_or_overdue(bool isAwaited)
+    {
+        await using var follower = new Follower();
+        follower.Commit(1);
+        await follower.Machine.AtEntry;
+        Assert.Equal(0, follower.UrgentEntry);
+
+        var reading = follower.Progress.Applied.WaitAsync(isAwaited ? 1 : 0, TestContext.Current.CancellationToken);
+        follower.Time.Advance(TimeSpan.FromSeconds(isAwaited ? 0 : 5));
+
+        Assert.Equal(1, follower.UrgentEntry);
+        follower.Machine.Go();
+        await reading;
     }
 
     [Fact]
@@ -153,17 +172,7 @@ public sealed class ApplyLoopTests
             var measures = new ConsensusMeasures();
             var states = new StateComparison(() => Machine.Applied, measures, Stop);
             var revisions = new ProgressGate(0);
-            _loop = new ApplyLoop(
-                _log,
-                Machine,
-                Progress,
-                revisions,
-                null!,
-                states,
-                measures,
-                TimeProvider.System,
-                Stop
-            )
+            _loop = new ApplyLoop(_log, Machine, Progress, revisions, null!, states, measures, Time, Stop)
             {
                 Leads = () => false,
             };
@@ -174,6 +183,10 @@ public sealed class ApplyLoopTests
         public HeldMachine Machine { get; } = new();
 
         public CommitProgress Progress { get; } = new(0);
+
+        public FakeTimeProvider Time { get; } = new();
+
+        public long UrgentEntry => _loop.UrgentEntry;
 
         public void Commit(long index) => Progress.Commit(index);
 
