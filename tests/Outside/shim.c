@@ -2,6 +2,7 @@
 //
 // The file $OUTSIDE_MODES/NAME holds one letter: w (works), r (refuses), s (silent) or t (trickles). The names under
 // outside.test resolve to 127.0.0.1, and follow "dns". Paths that contain "NAME-disk" follow "audit", "backup" or "log".
+// The leaderless tables of n1 follow "leaderless".
 #define _GNU_SOURCE
 #include <dirent.h>
 #include <dlfcn.h>
@@ -41,6 +42,7 @@ static int fails(const char *path)
 {
     const char *disk = strstr(path, "/audit-disk") ? "audit"
         : strstr(path, "/backup-disk") ? "backup"
+        : strstr(path, "/n1/data/leaderless/") ? "leaderless"
         : strstr(path, "/log-disk") ? "log" : NULL;
     if (!disk || !misbehave(disk)) return 0;
     errno = ENOSPC;

@@ -166,6 +166,10 @@ class Cluster:
 def define_objects(cluster, count):
     """Defining an issuer waits for its keys, so all are defined at once."""
     cluster.put(0, "/v1/tables/orders", {})
+    for table, rule in (("carts", "merge"), ("visits", "newest")):
+        cluster.put(0, f"/v1/tables/{table}", {"leaderless": {}, "conflicts": rule})
+        row = f"/v1/tables/{table}/rows/a?w=all"
+        wait(lambda: "leaderless replicas", lambda row=row: cluster.ask(0, "PUT", row, {})[0] in (200, 201))
     requests = []
     for i in range(count):
         push = {"url": cluster.url(f"hook{i}"), "timeout": "3s"}
@@ -194,6 +198,22 @@ def await_doctor(cluster, expected):
     wait(lambda: f"the doctor's findings {sorted(missing)}, in {cluster.findings()}", is_complete)
 
 
+def await_stalled_leaderless_disk(cluster):
+    """n1 sends away the writes that need its disk, and takes the others."""
+    row = "/v1/tables/carts/rows/a"
+    wait(lambda: "n1's rejection", lambda: "is stalled; nothing was done" in cluster.ask(0, "PUT", row, {}, "1s")[1])
+    cluster.put(1, row, {})
+    cluster.put(0, "/v1/tables/visits/rows/a", {})
+
+
+def begin_audited_request(cluster, pool):
+    """Returns the response of a request that has its first line in the audit log, and waits for an issuer's keys."""
+    response = pool.submit(cluster.put, 0, "/v1/issuers/late", {"issuer": cluster.url("late"), "audience": "a"})
+    lines = cluster.folder / "n1/audit-disk/audit.jsonl"
+    wait(lambda: "the request's first line", lambda: "/v1/issuers/late" in lines.read_text())
+    return response
+
+
 def run(cluster, shim, mode, count, *, is_dns):
     cluster.set_mode(mode if is_dns else "works", "dns")
     cluster.start(shim)
@@ -206,17 +226,23 @@ def run(cluster, shim, mode, count, *, is_dns):
     expected += ["traces n1", "log n1", "log n2", "backup n1 the backups", "backup n2 the backups"]
     expected += ["backup n3 the backups", *(["dns n1"] if is_dns and mode != "refusing" else [])]
 
-    # This comes last, because all definitions and backups are audited.
-    cluster.set_mode(mode, "audit")
-    with concurrent.futures.ThreadPoolExecutor(count) as pool:
+    # A disk that fails ends its node, so this one can only be silent.
+    cluster.set_mode("silent", "leaderless")
+    expected += ["leaderless n1"]
+    with concurrent.futures.ThreadPoolExecutor(count + 1) as pool:
+        begun = begin_audited_request(cluster, pool)
+        # This comes last, because all definitions and backups are audited.
+        cluster.set_mode(mode, "audit")
         audited = [pool.submit(cluster.ask, 0, "PUT", f"/v1/tables/t{i}", {}, "2s") for i in range(count)]
+        await_stalled_leaderless_disk(cluster)
         await_doctor(cluster, [*expected, "audit n1"])
+        begun.result()
         if wrong := [one.result() for one in audited if '"audit-failed"' not in one.result()[1]]:
             raise FailedError(f"an audited request got {wrong[0]}")
     for i in range(WRITES):
         cluster.put(i % 3, "/v1/kv/small", i)
 
-    cluster.set_mode("works", "dns", "backup", "log", "audit")
+    cluster.set_mode("works", "dns", "backup", "log", "audit", "leaderless")
     wait(lambda: "an audited request", lambda: cluster.ask(0, "PUT", "/v1/tables/after", {})[0] in (200, 201))
     if (now := cluster.terms()) != terms:
         raise FailedError(f"there was an election: the terms went from {terms} to {now}")

@@ -13,7 +13,7 @@ internal static class DependencyChecks
     internal static IEnumerable<Finding> Of(ExaminedNode node) =>
         from failing in node.Report?.Dependencies ?? []
         select new Finding(
-            failing.Name == "audit" ? Severity.Warning : Severity.Note,
+            failing.Name is "audit" or "leaderless" ? Severity.Warning : Severity.Note,
             failing.Name,
             node.Name,
             failing.Problem,

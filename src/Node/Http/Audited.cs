@@ -59,7 +59,7 @@ internal static partial class Audited
         {
             try
             {
-                await audit.RecordAsync(
+                await audit.RecordUnlessStalledAsync(
                     new AuditAction(
                         name,
                         json => WriteCaller(json, call),

@@ -118,17 +118,19 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     /// The outcome: <c>applied</c>, <c>not-applied</c>, <c>accepted</c> or <c>unknown</c>.
     /// </param>
     /// <param name="writeDetails">Writes additional properties; null for none.</param>
-    /// <exception cref="IOException">It can't be written.</exception>
+    /// <exception cref="IOException">It can't be written, or is queued for a stalled disk.</exception>
     /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
     public ValueTask EndAsync(AuditEntry entry, string outcome, Action<Utf8JsonWriter>? writeDetails = null) =>
-        WriteAsync(
-            "outcome",
-            entry,
-            json =>
-            {
-                WriteOutcome(json, entry, outcome);
-                writeDetails?.Invoke(json);
-            }
+        UnlessStalledAsync(
+            WriteAsync(
+                "outcome",
+                entry,
+                json =>
+                {
+                    WriteOutcome(json, entry, outcome);
+                    writeDetails?.Invoke(json);
+                }
+            )
         );
 
     /// <summary>Records a completed action in a single line.</summary>
@@ -136,6 +138,12 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
     public ValueTask RecordAsync(AuditAction action) =>
         WriteAsync("done", NewEntry(action), json => WriteAction(json, action));
+
+    /// <summary>Like <see cref="RecordAsync"/>, for a running node, which must not wait for a stalled disk.</summary>
+    /// <exception cref="IOException">It can't be written, or the disk is stalled.</exception>
+    /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
+    public ValueTask RecordUnlessStalledAsync(AuditAction action) =>
+        Stall is { } stall ? throw new IOException(stall) : UnlessStalledAsync(RecordAsync(action));
 
     /// <summary>The outcome of an action that took effect.</summary>
     public const string Applied = "applied";
@@ -188,6 +196,20 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         finally
         {
             _writeLock.Release();
+        }
+    }
+
+    private async ValueTask UnlessStalledAsync(ValueTask write)
+    {
+        var writing = write.AsTask();
+        try
+        {
+            await writing.WaitAsync(Stall is null ? _stalledAfter : TimeSpan.Zero, time);
+        }
+        catch (TimeoutException)
+        {
+            BackgroundTasks.Forget("audit log", OnFailure.Log, writing);
+            throw new IOException("the disk is stalled; the line will be written when it responds");
         }
     }
 

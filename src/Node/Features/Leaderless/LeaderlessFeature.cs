@@ -67,5 +67,16 @@ internal sealed class LeaderlessFeature(LeaderlessNode? replicas) : IFeature
         };
 
     public NodeBody Describe(NodeBody node) =>
-        replicas is null ? node : node with { Copies = OwnReplicaReport.Of(_node, replicas) };
+        replicas is null
+            ? node
+            : node with
+            {
+                Copies = OwnReplicaReport.Of(_node, replicas),
+                Dependencies = replicas.Local.Current is { IsStalled: true, WriteAge: var age }
+                    ? [.. node.Dependencies, new("leaderless", StalledFor(age))]
+                    : node.Dependencies,
+            };
+
+    private static string StalledFor(TimeSpan age) =>
+        $"a write to the leaderless tables has waited for the disk for {FailingDependencies.Seconds(age)}";
 }

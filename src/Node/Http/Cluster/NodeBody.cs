@@ -77,7 +77,8 @@ internal sealed record NodeBody(
 );
 
 internal sealed record DependencyBody(
-    [Described("One of `audit`, `backup`, `dns`, `log` and `traces`. Later versions may add more.")] string Name,
+    [Described("One of `audit`, `backup`, `dns`, `leaderless`, `log` and `traces`. Later versions may add more.")]
+        string Name,
     string Problem
 );
 

@@ -84,7 +84,7 @@ internal sealed partial class EtcdAudit(Call http)
 
         try
         {
-            await audit.RecordAsync(
+            await audit.RecordUnlessStalledAsync(
                 ActionOf(
                     method,
                     json =>

@@ -197,6 +197,13 @@ internal static class ReplicaRejections
                 "body"
             ),
             RowOutcome.Corrupt(var why) => new Problem(ProblemCode.TooFewCopies, why),
+            RowOutcome.DiskStalled => new Problem(
+                ProblemCode.TooFewCopies,
+                "the disk of this node's leaderless tables is stalled; nothing was done. Try another node"
+            )
+            {
+                Retryable = true,
+            },
             RowOutcome.DiskLow => new Problem(
                 ProblemCode.DiskFull,
                 "this node's free disk space is below the reserve (--disk-reserve); nothing was done. Try another "

@@ -305,7 +305,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         }
 
         var entry = await _audit.BeginAsync(
-            AuditAction.OfNode("backup.scheduled", json => json.WriteString("folder", _archive.Location))
+            AuditAction.OfNode("backup.scheduled", json => json.WriteString("folder", _archive.Location)),
+            timeout: TimeSpan.FromSeconds(30)
         );
         ArchivedFile made;
         try

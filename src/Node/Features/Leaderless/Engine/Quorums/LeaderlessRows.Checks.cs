@@ -78,6 +78,17 @@ internal sealed partial class LeaderlessRows
 
     private RowOutcome.Corrupt? RejectIfCorrupt() => services.Options.Corruption() is { } why ? new(why) : null;
 
+    /// <summary>
+    /// Rejects a write that would wait for this node's stalled disk, if another node could take it. The node stays in
+    /// service, because the disk of its other tables may work.
+    /// </summary>
+    private RowOutcome.DiskStalled? RejectIfDiskStalled(LocalReplica replica, Table table, RowOptions options)
+    {
+        // Other writes get their quorum from the other replicas.
+        var needsDisk = table.Definition.Conflicts != ConflictRule.Newest || options.W == 1 || replica.IsBacklogged;
+        return needsDisk && replica.IsStalled && services.Gossip.Voters.Nodes.Length > 1 ? new() : null;
+    }
+
     /// <summary>A low disk accepts only deletes, which free space.</summary>
     private RowOutcome.DiskLow? RejectIfDiskLow(RequestedWrite requested) =>
         !requested.IsDelete && services.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null;

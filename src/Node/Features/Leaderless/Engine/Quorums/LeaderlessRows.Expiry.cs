@@ -44,6 +44,10 @@ internal sealed partial class LeaderlessRows
         }
 
         options = options.WithDefaultsOf(table);
+        if (RejectIfDiskStalled(replica, table, options) is { } stalled)
+        {
+            return CountInMetrics(stalled);
+        }
 
         // If this is a retry, make the replicas reject its earlier attempts, and learn what those have read.
         retry = await _retries.AnnounceIfRetryAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation);

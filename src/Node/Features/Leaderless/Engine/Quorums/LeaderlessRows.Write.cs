@@ -39,6 +39,11 @@ internal sealed partial class LeaderlessRows
         }
 
         options = options.WithDefaultsOf(table);
+        if (RejectIfDiskStalled(replica, table, options) is { } stalled)
+        {
+            return CountInMetrics(stalled);
+        }
+
         if (requested.Retry is { Kind: RetryKind.Repeat } retry)
         {
             // Make the replicas reject the earlier attempts of this write, and learn what those have done.

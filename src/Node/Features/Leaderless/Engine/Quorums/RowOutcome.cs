@@ -152,6 +152,9 @@ internal abstract record RowOutcome
     /// <summary>This node's disk is below its reserve. Nothing was done.</summary>
     public sealed record DiskLow : RowOutcome;
 
+    /// <summary>The write needs this node's disk, which is stalled. Nothing was done.</summary>
+    public sealed record DiskStalled : RowOutcome;
+
     /// <summary>The only replica is corrupt. Nothing was done.</summary>
     public sealed record Corrupt(string Why) : RowOutcome;
 }

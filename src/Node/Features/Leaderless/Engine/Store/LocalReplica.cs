@@ -55,6 +55,9 @@ internal sealed class LocalReplica : IAsyncDisposable
     /// <inheritdoc cref="ReplicaWriter.WriteAge"/>
     public TimeSpan WriteAge => _writer.WriteAge;
 
+    /// <summary>Whether a write has waited so long for the disk that clients should use another node.</summary>
+    public bool IsStalled => WriteAge >= TimeSpan.FromSeconds(5) && Files.IsSyncing;
+
     /// <summary>
     /// The id of the cluster's history, and the gossip state, as last stored (see <see cref="FolderMetadata"/>); null
     /// for none.
