@@ -46,16 +46,13 @@ internal static class ArchiveProcedures
         var written = DateTimeOffset.UtcNow;
         await learner.StopAsync();
         learner.Start(scheduled.Replace(("raftcluster-node …", learner.Unit.Text)).Plus(moreOptions));
-        await drill.UntilAsync(
-            $"{learner} has saved the leaderless tables",
-            async () =>
-                await drill.Api.GetAsync(learner, "/v1/cluster") is var reply
-                && reply.IsOk
-                && reply.Json.GetProperty("backup").TryGetProperty("at", out var at)
+        await drill.ReportsAsync(
+            learner,
+            "a backup of the leaderless tables",
+            status =>
+                status.GetProperty("backup").TryGetProperty("at", out var at)
                 && at.ValueKind == JsonValueKind.String
                 && at.GetDateTimeOffset() > written
-                    ? null
-                    : reply.ToString()
         );
     }
 

@@ -1,3 +1,5 @@
+using System.Text.Json;
+
 namespace RaftCluster.Chaos.Drills;
 
 /// <summary>The procedures of <c>backup.md</c> that save, undo and restore.</summary>
@@ -91,14 +93,10 @@ internal static class BackupProcedures
         );
         foreach (var voter in drill.Voters)
         {
-            await drill.UntilAsync(
-                $"{voter} responds, and has no leader",
-                async () =>
-                    await drill.Api.GetAsync(voter, "/v1/cluster") is var reply
-                    && reply.IsOk
-                    && reply.Json.GetProperty("leader").ValueKind == System.Text.Json.JsonValueKind.Null
-                        ? null
-                        : reply.ToString()
+            await drill.ReportsAsync(
+                voter,
+                "no leader",
+                status => status.GetProperty("leader").ValueKind == JsonValueKind.Null
             );
         }
 

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json;
 
 namespace RaftCluster.Chaos.Drills;
 
@@ -149,16 +150,12 @@ internal static class DamageProcedures
         drill.Voters.ForEach(voter => voter.Start());
         foreach (var voter in drill.Voters)
         {
-            await drill.UntilAsync(
-                $"{voter} reports {drill.Page(Everywhere).Says("`rebuilding`")}",
-                async () =>
-                    await drill.Api.GetAsync(voter, "/v1/cluster") is var reply
-                    && reply.IsOk
-                    && reply.Json.TryGetProperty("rebuilding", out var rebuilding)
-                    && rebuilding.ValueKind
-                        is not (System.Text.Json.JsonValueKind.Null or System.Text.Json.JsonValueKind.False)
-                        ? null
-                        : reply.ToString()
+            await drill.ReportsAsync(
+                voter,
+                drill.Page(Everywhere).Says("`rebuilding`"),
+                status =>
+                    status.TryGetProperty("rebuilding", out var rebuilding)
+                    && rebuilding.ValueKind is not (JsonValueKind.Null or JsonValueKind.False)
             );
         }
 

@@ -215,18 +215,26 @@ internal sealed class Drill : IDisposable
     public async Task ArchivedAsync()
     {
         var revision = await RevisionAsync();
-        await UntilAsync(
-            $"the archive has revision {revision}",
-            async () =>
-                await Api.GetAsync(Learner, "/v1/cluster") is not { IsOk: true } reply ? $"{Learner} does not respond"
-                : !reply.Json.TryGetProperty("backup", out var backup) ? $"{Learner} takes no backups"
-                : backup.TryGetProperty("archivedRevision", out var saved)
+        await ReportsAsync(
+            Learner,
+            $"that the archive has revision {revision}",
+            status =>
+                status.TryGetProperty("backup", out var backup)
+                && backup.TryGetProperty("archivedRevision", out var saved)
                 && saved.ValueKind == JsonValueKind.Number
                 && saved.GetInt64() >= revision
-                    ? null
-                : backup.GetRawText()
         );
     }
+
+    /// <summary>Waits until a node's <c>/v1/cluster</c> shows something.</summary>
+    public Task ReportsAsync(Host host, string what, Func<JsonElement, bool> isShown) =>
+        UntilAsync(
+            $"{host} reports {what}",
+            async () =>
+                await Api.GetAsync(host, "/v1/cluster") is not { IsOk: true } reply ? $"{host} does not respond"
+                : isShown(reply.Json) ? null
+                : reply.Text
+        );
 
     public async Task<long> RevisionAsync() =>
         (await Api.RequireAsync("GET", "/v1/kv?limit=1")).Json.GetProperty("revision").GetInt64();

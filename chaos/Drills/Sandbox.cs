@@ -42,12 +42,16 @@ internal static partial class Sandbox
             );
 
     /// <summary>Runs this program again, in new namespaces.</summary>
-    public static Process Start(IEnumerable<string> arguments) =>
-        Process.Start(
-            (new NodeProgram(Environment.GetCommandLineArgs()[0]) { Launcher = ["unshare", .. _unshare] }).With(
-                arguments
-            )
-        )!;
+    public static Process Start(IEnumerable<string> arguments)
+    {
+        var program = new NodeProgram(Environment.GetCommandLineArgs()[0]) { Launcher = ["unshare", .. _unshare] };
+        var start = program.With(arguments);
+
+        // No public CA can be met here, and parsing them all in each process takes a quarter of a drill's CPU time.
+        start.Environment["SSL_CERT_FILE"] = "/dev/null";
+        start.Environment["SSL_CERT_DIR"] = "/run/no-certificates";
+        return Process.Start(start)!;
+    }
 
     /// <summary>Sets up the namespaces from within.</summary>
     public static async Task EnterAsync()

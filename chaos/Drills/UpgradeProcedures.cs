@@ -23,15 +23,11 @@ internal static class UpgradeProcedures
         _ = await drill.Operator.RunAsync(drill.Page(Upgrade)["raftctl upgrade finish"]);
         foreach (var host in drill.Hosts)
         {
-            await drill.UntilAsync(
-                $"{host} uses its newest state version",
-                async () =>
-                    await drill.Api.GetAsync(host, "/v1/cluster") is var reply
-                    && reply.IsOk
-                    && reply.Json.GetProperty("stateVersion").GetInt32()
-                        == reply.Json.GetProperty("ownStateVersion").GetInt32()
-                        ? null
-                        : reply.ToString()
+            await drill.ReportsAsync(
+                host,
+                "its newest state version",
+                status =>
+                    status.GetProperty("stateVersion").GetInt32() == status.GetProperty("ownStateVersion").GetInt32()
             );
         }
     }
