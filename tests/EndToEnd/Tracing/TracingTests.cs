@@ -1,8 +1,13 @@
 using System.Diagnostics;
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using RaftCluster.Client;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Platform.Security;
 
 namespace RaftCluster.Tests.EndToEnd.Tracing;
 
@@ -89,6 +94,56 @@ public sealed class TracingTests
                 || span.Name.Contains("/readyz", StringComparison.Ordinal)
         );
         Assert.DoesNotContain(collector.Spans, span => span.Parent.Length == 0 && span.Kind != 2);
+    }
+
+    [Fact]
+    public async Task Exporter_sends_the_chain_of_its_file_and_downloads_nothing()
+    {
+        await using var cluster = await TestCluster.StartAsync(1);
+        using var ca = new CompanyCa(Path.Combine(cluster.Folder, "ca"));
+        var (own, server) = (ca.Issue("exporter"), ca.Issue("collector"));
+        using var collector = new TcpListener(IPAddress.Loopback, 0);
+        collector.Start();
+        var node = cluster.Nodes.Single();
+        Assert.Equal(0, await node.StopAsync());
+        node.Start(
+            new Dictionary<string, string>
+            {
+                ["OTEL_EXPORTER_OTLP_ENDPOINT"] = $"https://{collector.LocalEndpoint}",
+                ["OTEL_EXPORTER_OTLP_PROTOCOL"] = "http/protobuf",
+                ["OTEL_EXPORTER_OTLP_CERTIFICATE"] = ca.Root,
+                ["OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE"] = own.Certificate,
+                ["OTEL_EXPORTER_OTLP_CLIENT_KEY"] = own.Key,
+                ["OTEL_BSP_SCHEDULE_DELAY"] = "100",
+            }
+        );
+        await node.ReadyAsync();
+        await PutAsync(node);
+
+        using var exporter = await collector.AcceptTcpClientAsync(Cancellation);
+        await using var tls = new SslStream(exporter.GetStream());
+        using var certificate = X509Certificate2.CreateFromPemFile(server.Certificate, server.Key);
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+            DisableCertificateDownloads = true,
+        };
+        policy.CustomTrustStore.ImportFromPemFile(ca.Root);
+        X509Certificate2Collection chain = [];
+        chain.ImportFromPemFile(server.Certificate);
+        await tls.AuthenticateAsServerAsync(
+            new SslServerAuthenticationOptions
+            {
+                ServerCertificateContext = SslStreamCertificateContext.Create(certificate, chain, offline: true),
+                ClientCertificateRequired = true,
+                CertificateChainPolicy = policy,
+            },
+            Cancellation
+        );
+
+        Assert.True(await tls.ReadAsync(new byte[1], Cancellation) > 0);
+        Assert.Equal(("CN=exporter", false), (tls.RemoteCertificate!.Subject, ca.WasCalled));
     }
 
     [Fact]

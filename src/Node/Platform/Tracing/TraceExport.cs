@@ -1,11 +1,9 @@
-using System.Runtime.CompilerServices;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Tracing;
 
@@ -50,9 +48,8 @@ internal sealed class TraceExport : IDisposable
                 exporter.Protocol == OtlpExportProtocol.HttpProtobuf ? WithTracesPath(endpoint) : endpoint;
         }
 
-        // Only the library's own HTTP client loads the certificates that OpenTelemetry's variables name.
-        var createClient = exporter.HttpClientFactory;
-        exporter.HttpClientFactory = () => WithHappyEyeballs(createClient());
+        exporter.HttpClientFactory = () =>
+            CollectorClient.Create(TimeSpan.FromMilliseconds(exporter.TimeoutMilliseconds));
 
         var queue = new BatchExportActivityProcessorOptions();
         var watch = new ExportWatch(exporter.Endpoint, queue.MaxQueueSize, log, time);
@@ -91,21 +88,6 @@ internal sealed class TraceExport : IDisposable
                 ),
             ])
             .AddEnvironmentVariableDetector();
-
-    private static HttpClient WithHappyEyeballs(HttpClient client)
-    {
-        // HttpClientHandler does not expose these settings.
-        var sockets = SocketsOf((HttpClientHandler)HandlerOf(client));
-        sockets.ConnectCallback = HappyEyeballs.Through(HostResolver.Services);
-        sockets.SslOptions.CertificateChainPolicy = LocalTls.Policy();
-        return client;
-    }
-
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_handler")]
-    private static extern ref HttpMessageHandler HandlerOf(HttpMessageInvoker client);
-
-    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_underlyingHandler")]
-    private static extern ref SocketsHttpHandler SocketsOf(HttpClientHandler handler);
 
     private static Uri WithTracesPath(Uri endpoint)
     {

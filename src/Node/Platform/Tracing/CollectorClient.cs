@@ -1,0 +1,56 @@
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+using RaftCluster.Node.Platform.Outbound;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Platform.Tracing;
+
+/// <summary>
+/// The exporter's HTTP client, with the certificates that OpenTelemetry's variables name. The library's own client
+/// would request the URLs in them, and delay the node's start meanwhile.
+/// </summary>
+internal static class CollectorClient
+{
+    public static HttpClient Create(TimeSpan timeout)
+    {
+        var handler = OutboundHttp.CreateHandler(HostResolver.Services);
+        (handler.UseProxy, handler.UseCookies, handler.AllowAutoRedirect) = (true, true, true);
+        if (FileOf("CERTIFICATE") is { } authorities)
+        {
+            handler.SslOptions.RemoteCertificateValidationCallback = AlsoTrusting(Read(authorities));
+        }
+
+        if (FileOf("CLIENT_CERTIFICATE") is { } file)
+        {
+            var (key, chain) = (FileOf("CLIENT_KEY"), Read(file));
+            var own =
+                chain.Count > 0
+                    ? PemFile.ForTls(X509Certificate2.CreateFromPem(TextFile.Read(file), TextFile.Read(key ?? file)))
+                    : X509CertificateLoader.LoadPkcs12FromFile(file, password: null);
+            handler.SslOptions.ClientCertificateContext = SslStreamCertificateContext.Create(own, chain, offline: true);
+        }
+
+        return new HttpClient(handler) { Timeout = timeout };
+    }
+
+    private static string? FileOf(string variable) =>
+        Environment.GetEnvironmentVariable($"OTEL_EXPORTER_OTLP_{variable}") is { Length: > 0 } path ? path : null;
+
+    private static X509Certificate2Collection Read(string file) => PemFile.Read(File.ReadAllBytes(file)).Certificates;
+
+    /// <summary>Accepts what the machine's trust store does, and the certificates of some more CAs.</summary>
+    private static RemoteCertificateValidationCallback AlsoTrusting(X509Certificate2Collection authorities) =>
+        (_, presented, sent, errors) =>
+        {
+            if (errors != SslPolicyErrors.RemoteCertificateChainErrors)
+            {
+                return errors == SslPolicyErrors.None;
+            }
+
+            // The handshake's policy has the intermediate certificates, and requires one for a server.
+            using var chain = new X509Chain { ChainPolicy = sent!.ChainPolicy.Clone() };
+            chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
+            chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
+            return chain.Build((X509Certificate2)presented!);
+        };
+}
