@@ -28,6 +28,12 @@ public sealed record ConsensusOptions
     /// <summary>An alternative address for a node that is not at its configured one; null for none.</summary>
     internal Func<string, PeerAddress?> AlternativeAddress { get; init; } = static _ => null;
 
+    /// <summary>What this node requires of its clients.</summary>
+    internal ClientAuthentication Authentication { get; init; }
+
+    /// <summary>Called when this node has no data yet, and rejects a member that requires more of clients.</summary>
+    internal Action<string, ClientAuthentication>? OnStricterMember { get; init; }
+
     /// <summary>The members as the operator has specified them for this start.</summary>
     internal ImmutableArray<Member> SpecifiedAddresses { get; init; } = [];
 

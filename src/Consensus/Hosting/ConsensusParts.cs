@@ -287,7 +287,14 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         )
         {
             Process = () => Core.Claim.Process,
-            Members = () => Core.Forks.Own,
+            Members = () =>
+                Core.Callers.Current.Find(options.Self.Id) is { IsReplica: true }
+                    ? Core.Forks.Own
+                    : Core.Forks.Own with
+                    {
+                        Authentication = options.Authentication,
+                    },
+            CheckExposure = (peer, span, members) => CheckExposure(options, storage, peer, span, members),
             IsFork = async members => await Core.Forks.JudgeAsync(members) != ForkVerdict.None,
             OnDuplicate = (sender, message) => Core.Claim.OnDuplicateReportedAsync(sender, message),
             HistorySpan = () => HistorySpanOf(options, storage),
@@ -305,6 +312,32 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             // Called before a snapshot is installed, so that this node adopts the history span of its sender.
             AdoptHistorySpan = sender => storage.FirstWrite.Inherit(sender.FirstWriteTime),
         };
+
+    /// <summary>
+    /// Keeps a node without data from becoming an open member of a protected cluster. A node that has data may differ,
+    /// because authentication is turned on and off node by node, and its directory records what it had.
+    /// </summary>
+    private string? CheckExposure(
+        ConsensusOptions options,
+        NodeStorage storage,
+        string peer,
+        HistorySpan span,
+        MembersReport? members
+    )
+    {
+        // Empty nodes may have bootstrapped a cluster among themselves, and then no longer count as new.
+        if (
+            members is { Authentication: var required }
+            && required > options.Authentication
+            && (storage.IsNew || (span.HasWrites && !HistorySpanOf(options, storage).HasWrites))
+        )
+        {
+            options.OnStricterMember?.Invoke(peer, required);
+            return $"{options.Self.Id} has no data yet, and lacks the authentication of clients that {peer} requires";
+        }
+
+        return null;
+    }
 
     private SnapshotReceiver CreateSnapshotReceiver(
         ConsensusOptions options,

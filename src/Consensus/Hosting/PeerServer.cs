@@ -384,7 +384,7 @@ internal sealed partial class PeerServer(
             _ when hello.Channel == PeerChannel.Identity => null,
             _ when hello.From == identity.NodeId || IsUnknown(hello) => HelloRejection.NotAnotherMember(hello.From),
             _ when _handler is null => $"{identity.NodeId} {HelloRejection.StartingOrStopping}",
-            _ => null,
+            _ => identity.CheckExposure(hello.From, hello.HistorySpan, hello.Members),
         };
     }
 

@@ -27,6 +27,9 @@ internal sealed record MembersReport(long Index, LogMark Committed, ImmutableArr
     /// <summary>Whether it has had a leader since its process started.</summary>
     public bool HadLeader { get; init; }
 
+    /// <summary>What it requires of its clients. A read replica speaks for no cluster, and reports none.</summary>
+    public ClientAuthentication Authentication { get; init; }
+
     public static ImmutableArray<ulong> HashesOf(ClusterConfiguration configuration) =>
         [
             .. configuration
@@ -48,7 +51,11 @@ internal sealed record MembersReport(long Index, LogMark Committed, ImmutableArr
             Index,
             Committed.Term,
             Committed.Index,
-            (Newest is null ? 0 : 1) | (HasLeader ? 2 : 0) | (Leads ? 4 : 0) | (HadLeader ? 8 : 0),
+            (Newest is null ? 0 : 1)
+                | (HasLeader ? 2 : 0)
+                | (Leads ? 4 : 0)
+                | (HadLeader ? 8 : 0)
+                | ((int)Authentication << 4),
             Newest?.Term ?? 0,
             Newest?.Index ?? 0,
             Members.Length,
@@ -71,6 +78,7 @@ internal sealed record MembersReport(long Index, LogMark Committed, ImmutableArr
             HasLeader = (flags & 2) != 0,
             Leads = (flags & 4) != 0,
             HadLeader = (flags & 8) != 0,
+            Authentication = (ClientAuthentication)((flags >> 4) & 3),
         };
     }
 

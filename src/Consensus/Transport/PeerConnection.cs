@@ -313,9 +313,9 @@ internal sealed partial class PeerConnection(
                 token
             );
             var took = Stopwatch.GetElapsedTime(startedAt);
-            if (purpose == channel && await identity.IsFork(pipeline.Welcome.Members))
+            if (purpose == channel && await CheckWelcomeAsync(pipeline.Welcome) is { } reason)
             {
-                throw Reject("is rejected", ExclusionMessages.Forked(identity.NodeId, to.Id));
+                throw Reject("is rejected", reason);
             }
 
             host.RecordSuccess(remote);
@@ -347,6 +347,11 @@ internal sealed partial class PeerConnection(
             throw;
         }
     }
+
+    private async ValueTask<string?> CheckWelcomeAsync(Frame.WelcomeBody welcome) =>
+        await identity.IsFork(welcome.Members)
+            ? ExclusionMessages.Forked(identity.NodeId, to.Id)
+            : identity.CheckExposure(to.Id, welcome.HistorySpan, welcome.Members);
 
     private Frame.HelloBody CreateHello(PeerChannel purpose) =>
         new(

@@ -22,6 +22,9 @@ internal readonly record struct PeerIdentity(
 
     public Func<MembersReport?> Members { get; init; } = static () => null;
 
+    /// <summary>Returns why this node would expose the data of the named node; null if it would not.</summary>
+    public Func<string, HistorySpan, MembersReport?, string?> CheckExposure { get; init; } = static (_, _, _) => null;
+
     /// <summary>Whether a node with that report seems to belong to a copy of this cluster.</summary>
     public Func<MembersReport?, ValueTask<bool>> IsFork { get; init; } = static _ => default;
 

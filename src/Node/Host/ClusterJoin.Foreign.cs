@@ -57,32 +57,6 @@ internal static partial class ClusterJoin
             );
     }
 
-    /// <summary>
-    /// Checks that a node without authentication does not become an open member of a cluster that requires tokens. An
-    /// empty directory has no record of its protection, and the container image always sets <c>--insecure</c>.
-    /// </summary>
-    public static async Task<StartFault?> CheckProtectionAsync(NodeOptions options)
-    {
-        if (LastStart.Of(options) is not { Authenticates: false, InsecureFrom: InsecureSource.Environment })
-        {
-            return null;
-        }
-
-        using var client = new MembersClient(options.Security, known: static () => []);
-        var others = options.Members.Where(member => member.Id != options.Node).ToList();
-        var replies = await Task.WhenAll(
-            others.Select(one => AskAsync(client, one.Url, CancellationToken.None, "0ms"))
-        );
-        var at = Array.FindIndex(replies, static reply => reply is MembersReply.Rejected { Code: "unauthenticated" });
-        return at < 0
-            ? null
-            : new StartFault(
-                ExitCode.Usage,
-                $"{others[at].Id} requires tokens, which this start lacks: add --admin-token-file. To turn that "
-                    + "protection off, start the node with --insecure on its command line"
-            );
-    }
-
     /// <summary>Repeats <see cref="FindSuccessorAsync"/> while a running node waits for a first start.</summary>
     public static async Task WatchForSuccessorAsync(
         NodeOptions options,

@@ -49,6 +49,8 @@ internal sealed partial class NodeHost(
 
     private readonly TaskCompletionSource _startsAgain = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    private volatile StartFault? _exposure;
+
     /// <summary>Ends the run with <see cref="NodeProcess.StartAgain"/>.</summary>
     public void StartAgain() => _startsAgain.TrySetResult();
 
@@ -69,7 +71,7 @@ internal sealed partial class NodeHost(
                 warn: what => LogProblem(log, options.Node, what),
                 synced: diagnosis.RecordSync
             );
-            return await startRecorded ?? await RunWithStorageAsync(storage, audit);
+            return await startRecorded ?? await RunWithStorageAsync(storage, audit) ?? _exposure;
         }
         catch (StorageException unusable)
         {
@@ -128,6 +130,11 @@ internal sealed partial class NodeHost(
                     OnDiskWait = ProcessTuning.SetMinThreads,
                     OnReplacement = step =>
                         BackgroundTasks.StartJob("audit of a replacement", () => RecordAsync(audit, step)),
+                    OnStricterMember = (member, required) =>
+                    {
+                        _exposure = ProtectionChecks.ExposureFault(member, required);
+                        stop.Request();
+                    },
                     ScrubInterval = options.ScrubInterval,
                     IdentifyAtJoin = () => ClusterJoin.Identify(options, storage.Newest.Configuration),
                 },
@@ -439,6 +446,7 @@ internal sealed partial class NodeHost(
             AlternativeAddress = id => options.SpecifiedAddresses.FirstOrDefault(member => member.Id == id)?.Peer,
             SpecifiedAddresses = options.SpecifiedAddresses,
             Protection = options.Security.Certificates,
+            Authentication = options.Authentication,
             ElectionTimeout = options.ElectionTimeout,
             HeartbeatInterval = options.HeartbeatInterval,
             Failover = options.Failover,

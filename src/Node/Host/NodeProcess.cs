@@ -227,8 +227,7 @@ internal static partial class NodeProcess
         // There is nothing to join: the folder has a cluster already, or the node starts a new one.
         var wasNew = folder.IsNew;
         var fault =
-            (wasNew ? await ClusterJoin.CheckProtectionAsync(options) : null)
-            ?? folder.Claim(NodeIdentity.Of(options), options.Specified)
+            folder.Claim(NodeIdentity.Of(options), options.Specified)
             ?? (wasNew ? null : ProtectionChecks.DropFault(options, folder, log));
         if (fault is not null)
         {

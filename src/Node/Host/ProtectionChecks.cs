@@ -46,8 +46,8 @@ internal static partial class ProtectionChecks
 
         var remedy =
             standing == InsecureSource.CommandLine
-                ? "the node needs --insecure anew, because it had that option already: start it once with the "
-                    + "protection, and with RAFT_INSECURE=true in place of --insecure. Then repeat this start, with "
+                ? "the node needs --insecure anew, because it may have had that option already: start it once with the "
+                    + "protection and RAFT_INSECURE=true, but no --insecure. Then repeat this start, with "
                     + "--insecure on the command line"
                 : "start the node with --insecure on its command line";
         return new StartFault(
@@ -77,6 +77,15 @@ internal static partial class ProtectionChecks
             : folder.Record(start);
     }
 
+    /// <summary>Why a node without data exits when it meets a member that requires more of its clients.</summary>
+    public static StartFault ExposureFault(string member, ClientAuthentication required) =>
+        new(
+            ExitCode.Usage,
+            $"{member} runs with "
+                + (required == ClientAuthentication.Token ? "--admin-token-file" : "--tls-client-required")
+                + ", which this start lacks: add it. A node can turn that protection off only after it has caught up"
+        );
+
     /// <summary>Scripts test a backup by restoring it on loopback, where a new cluster needs no protection.</summary>
     private static bool IsLocalTestCopy(NodeOptions options, NodeIdentity identity) =>
         identity.LastStart is { Restored: true }
@@ -100,10 +109,20 @@ internal static partial class ProtectionChecks
             // Opening the storage reports it.
         }
 
-        return AuditedStarts.Last(
+        var last = AuditedStarts.Last(
             folder.Identity.SelfIn(members),
             options.AuditLog ?? Path.Combine(data, AuditLog.FileName)
         );
+
+        // The audit log does not name an option's source, but this start shows where the unit or the image sets it.
+        return
+            (last.InsecureFrom, LastStart.Of(options).InsecureFrom)
+                is (InsecureSource.CommandLine, InsecureSource.Environment)
+            ? last with
+            {
+                InsecureFrom = InsecureSource.Environment,
+            }
+            : last;
     }
 
     [LoggerMessage(47, LogLevel.Warning, "node {Node} no longer has {Options}, and starts because of {Reason}")]

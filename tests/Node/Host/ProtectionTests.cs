@@ -1,9 +1,11 @@
+using System.Collections.Immutable;
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Cli;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Tasks;
 using RaftCluster.Tests.StateMachine;
@@ -68,25 +70,52 @@ public sealed class ProtectionTests : IDisposable
         Assert.Equal(code, await RunAsync(next));
     }
 
-    [Fact, Long]
-    public async Task Member_on_a_new_disk_needs_the_tokens_that_the_others_require()
+    [Theory, Long]
+    [InlineData("tokens", "standing")]
+    [InlineData("tokens", "insecure")]
+    [InlineData("tokens insecure", "insecure")]
+    public async Task Member_on_a_new_disk_exits_when_the_others_return(string others, string own)
     {
-        await using var first = Start("http tokens");
-        await first.DoAsync("PUT /v1/kv/a secret", Admin);
-        var other = TestNode.Members(1)[0];
-        var members = $"n1=http://{_self.Url.Authority}/{_self.Peer},n2=http://{other.Url.Authority}/{other.Peer}";
+        var members = TestNode.Members(2);
+        await using (var first = Start(members, 0, others))
+        await using (var second = Start(members, 1, others))
+        {
+            await first.DoAsync("PUT /v1/kv/a secret", Admin);
+        }
 
-        await using var second = Start([
-            "--node",
-            "n2",
-            "--data",
-            _folder.Sub("new"),
-            "--members",
-            members,
-            .. Expand("standing"),
-        ]);
+        // It has started once without meeting anybody, so its directory is no longer empty.
+        Directory.Delete(_folder.Sub("n2"), recursive: true);
+        await using (var alone = Start(members, 1, own))
+        {
+            await alone.DoAsync("GET /livez");
+        }
 
-        Assert.Equal(ExitCode.Usage, await second.Exited);
+        await using var open = Start(members, 1, own);
+        await open.DoAsync("GET /livez");
+        await using var returned = Start(members, 0, others);
+
+        Assert.Equal(ExitCode.Usage, await open.Exited);
+        Assert.Equal(0, RowStore.PositionOf(_folder.Sub("n2/store")).Revision);
+    }
+
+    [Theory, Long]
+    [InlineData("", "tokens")]
+    [InlineData("tokens", "insecure")]
+    public async Task Tokens_are_turned_on_and_off_node_by_node(string before, string after)
+    {
+        var members = TestNode.Members(2);
+        await using var second = Start(members, 1, before);
+        await using (var first = Start(members, 0, before))
+        {
+            await first.DoAsync("PUT /v1/kv/a 1", Admin);
+            await first.DoAsync("GET /v1/kv/a", Admin);
+            await second.DoAsync("GET /v1/kv/a", Admin);
+        }
+
+        await using var changed = Start(members, 0, after);
+
+        await changed.DoAsync("PUT /v1/kv/a 2", Admin);
+        Assert.Equal("2", (await second.DoAsync("GET /v1/kv/a", Admin)).Text);
     }
 
     [Fact, Long]
@@ -102,6 +131,7 @@ public sealed class ProtectionTests : IDisposable
     [InlineData("http tokens", true, "http", ExitCode.Usage)]
     [InlineData("http tokens insecure", true, "http insecure", ExitCode.Usage)]
     [InlineData("http tokens", true, "http tokens", ExitCode.Ok)]
+    [InlineData("http tokens standing", true, "http standing", ExitCode.Usage)]
     [InlineData("https tls tokens", false, "", ExitCode.Usage)]
     [InlineData("remote-https tls tokens", false, "tls", ExitCode.Usage)]
     [InlineData("remote-http insecure", true, "", ExitCode.Address)]
@@ -109,8 +139,7 @@ public sealed class ProtectionTests : IDisposable
     public async Task Directory_of_an_earlier_release_is_protected(string first, bool hasAudit, string next, int code)
     {
         Assert.Equal(ExitCode.Ok, await RunAsync(first));
-        var file = Path.Combine(Data, "identity.json");
-        File.WriteAllBytes(file, (NodeIdentity.Read(File.ReadAllBytes(file))! with { LastStart = null }).ToJson());
+        ForgetLastStart();
         if (!hasAudit)
         {
             File.Delete(Path.Combine(Data, "audit.jsonl"));
@@ -119,6 +148,16 @@ public sealed class ProtectionTests : IDisposable
         // The first attempt adds its own options to the audit log.
         Assert.Equal(code, await RunAsync(next));
         Assert.Equal(code, await RunAsync(next));
+    }
+
+    [Fact, Long]
+    public async Task Earlier_release_with_the_variable_drops_tokens_by_the_option()
+    {
+        Assert.Equal(ExitCode.Ok, await RunAsync("http tokens standing"));
+        ForgetLastStart();
+        Assert.Equal(ExitCode.Usage, await RunAsync("http standing"));
+
+        Assert.Equal(ExitCode.Ok, await RunAsync("http standing insecure"));
     }
 
     [Fact]
@@ -188,6 +227,12 @@ public sealed class ProtectionTests : IDisposable
         return [.. words.Split('\n', StringSplitOptions.RemoveEmptyEntries).SkipWhile(word => word != "--node")];
     }
 
+    private void ForgetLastStart()
+    {
+        var file = Path.Combine(Data, "identity.json");
+        File.WriteAllBytes(file, (NodeIdentity.Read(File.ReadAllBytes(file))! with { LastStart = null }).ToJson());
+    }
+
     private async Task<string[]> RestoreAsync(string options, string host)
     {
         var backup = _folder.Sub("backup");
@@ -233,6 +278,13 @@ public sealed class ProtectionTests : IDisposable
 
     private HostedNode Start(string options) =>
         Start(["--node", "n1", "--data", Data, .. options.Split(' ').SelectMany(Expand)]);
+
+    private HostedNode Start(ImmutableArray<Member> members, int index, string options)
+    {
+        var (self, list) = (members[index], members.Select(one => $"{one.Id}=http://{one.Url.Authority}/{one.Peer}"));
+        string[] own = ["--node", self.Id, "--data", _folder.Sub(self.Id), "--members", string.Join(',', list)];
+        return new HostedNode(self, [.. own, .. options.Split(' ').SelectMany(Expand)]);
+    }
 
     private HostedNode Start(string[] arguments)
     {

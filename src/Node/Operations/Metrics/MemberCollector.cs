@@ -54,8 +54,7 @@ internal sealed class MemberCollector(
             }
         }
 
-        var withoutTokens = options.Tls is { IsClientRequired: true } ? 1 : 0;
-        writer.Set(_authentication, options.Security.Admins is null ? withoutTokens : 2);
+        writer.Set(_authentication, (int)options.Authentication);
         writer.Set(_optionsHash, _hash ??= ClusterSettings.HashOf(options));
         if (history.FinalIncarnation is { } incarnation)
         {

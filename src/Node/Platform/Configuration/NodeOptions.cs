@@ -62,6 +62,12 @@ public sealed partial record NodeOptions
     /// <summary>The loaded certificates and tokens, once the node has read those files.</summary>
     internal NodeSecurity Security { get; init; } = NodeSecurity.None;
 
+    /// <summary>What the node requires of its clients, once it has its <see cref="Security"/>.</summary>
+    internal ClientAuthentication Authentication =>
+        Security.Admins is not null ? ClientAuthentication.Token
+        : Tls is { IsClientRequired: true } ? ClientAuthentication.Certificate
+        : ClientAuthentication.None;
+
     /// <summary>
     /// Carries the requests to other nodes and sites in a simulation, where the node opens no port; otherwise null.
     /// </summary>
