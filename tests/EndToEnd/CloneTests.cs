@@ -113,6 +113,30 @@ public sealed class CloneTests : ClusterTests
     }
 
     [Fact, Long]
+    public async Task Learner_that_moves_with_all_voters_announces_itself_at_join()
+    {
+        await using var small = await TestCluster.StartAsync(1);
+        var voter = small.Nodes[0];
+        var learner = await small.JoinAsync(voter, "--promote", "never", "--strict-addresses");
+        await TestCluster.KillAsync([voter, learner]);
+        var moved = new NodeProcess(Copy(voter));
+        var told = new NodeProcess(
+            Copy(learner) with
+            {
+                Join = moved.Settings.Http,
+                Options = learner.Settings.Options,
+            }
+        );
+        small.Replace(voter, moved);
+        small.Replace(learner, told);
+
+        small.StartAll();
+
+        await told.ReadyAsync();
+        Assert.Equal(201, (await told.Client.PutAsync("a", "1")).Status);
+    }
+
+    [Fact, Long]
     public async Task Node_that_missed_a_move_reports_it_and_rejoins_through_join()
     {
         // The learner then knows only an address that nobody has.

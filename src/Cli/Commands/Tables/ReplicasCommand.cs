@@ -64,7 +64,8 @@ internal static class ReplicasCommand
     }
 
     /// <summary>
-    /// The command <c>compare</c>. It fails unless the comparison with every other replica was finished (<c>Whole</c>).
+    /// The command <c>compare</c>. It fails unless the comparison with every other replica was finished (<c>Whole</c>),
+    /// or its loss was accepted.
     /// </summary>
     internal static Command Compare(Terminal terminal, GlobalOptions globals)
     {
@@ -117,6 +118,10 @@ internal static class ReplicasCommand
                     }
 
                     list.End();
+                    var unfinished = compared
+                        .Compared.Where(replica => !replica.Whole)
+                        .Select(replica => replica.Node)
+                        .ToHashSet();
                     if (context.Parsed.GetValue(acceptsLoss))
                     {
                         await terminal.Error.WriteLineAsync(
@@ -124,14 +129,29 @@ internal static class ReplicasCommand
                                 + "those disks reappear. If a lost disk returns, its rows are quarantined in a file, "
                                 + "which 'raftctl doctor' shows."
                         );
+                        if (unfinished.Count > 0)
+                        {
+                            unfinished.ExceptWith(
+                                AbandonedOf(await client.Tables.GetCopiesAsync(table, context.Cancellation))
+                            );
+                        }
                     }
 
-                    return compared.Compared.All(replica => replica.Whole) ? ExitCodes.Ok : ExitCodes.Unavailable;
+                    return unfinished.Count == 0 ? ExitCodes.Ok : ExitCodes.Unavailable;
                 }
             )
         );
         return command;
     }
+
+    /// <summary>
+    /// The members that a table does without once their loss is accepted. A sharded table, which has <c>Strays</c>,
+    /// still needs them until its other partitions have moved.
+    /// </summary>
+    private static IEnumerable<string> AbandonedOf(TableCopies replicas) =>
+        replicas.Copies.Any(static replica => replica.Strays is not null)
+            ? []
+            : replicas.Copies.Where(static replica => !replica.Answers).Select(static replica => replica.Node);
 
     /// <summary>
     /// Reports replicas that differ. That is a failure only if neither ongoing writes nor a tombstone sweep can explain

@@ -155,6 +155,7 @@ internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
                 : node.Leaderless?.RecordedDiskOf(member.Id) ?? 0,
             IsIncomplete = view?.IncompleteCopies > 0 || (member.IsVoter && view?.Copy?.Unfilled > 0),
             HasUndeliveredRows = view?.Copy?.Undelivered == true,
+            IsDeliveryUnknown = view is null or { Stopping: true } && node.Leaderless?.Tables.Leaderless.Count > 0,
             BrokenLinks = view?.BrokenLinks ?? [],
         };
 

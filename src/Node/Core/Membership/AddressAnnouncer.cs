@@ -15,6 +15,7 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
 {
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _identifyTimeout = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
@@ -71,10 +72,7 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
             string? lastReason = null;
             for (var pause = _firstPause; HasNewAddresses(options, consensus); pause = Backoff.Next(pause, _maxPause))
             {
-                var otherMembers = consensus
-                    .Status.Members.Select(member => member.Member)
-                    .Where(member => member.Id != options.Node);
-                foreach (var asked in otherMembers.Append(options.Self))
+                await foreach (var asked in FindMembersAsync(options, consensus, client))
                 {
                     var reply = await client.MoveAsync(asked.Url, options, _stopping.Token);
                     var isFinal = reply is MembersReply.Done or MembersReply.Rejected { Code: "member-exists" };
@@ -113,6 +111,31 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
             // The node is stopping. The next start announces the addresses again.
+        }
+    }
+
+    /// <summary>The members to tell: the known ones, and then those at <c>--join</c>, as all may have moved.</summary>
+    private static async IAsyncEnumerable<Member> FindMembersAsync(
+        NodeOptions options,
+        IClusterStatus consensus,
+        MembersClient client
+    )
+    {
+        var others = consensus.Status.Members.Select(one => one.Member).Where(one => one.Id != options.Node).ToList();
+        foreach (var member in others.Append(options.Self))
+        {
+            yield return member;
+        }
+
+        foreach (var url in options.Join.Remove(options.Http))
+        {
+            if (
+                await client.IdentifyAsync(url, options.ClusterId, _identifyTimeout) is { } found
+                && !others.Contains(found)
+            )
+            {
+                yield return found;
+            }
         }
     }
 

@@ -60,7 +60,8 @@ internal sealed class Redundancy
                 }
             )
             ?? (member.IsVoter ? WhyQuorumNeeds(id) : null)
-            ?? _tables.Select(table => WhyTableNeeds(table, id)).FirstOrDefault(why => why is not null);
+            ?? _tables.Select(table => WhyTableNeeds(table, id)).FirstOrDefault(why => why is not null)
+            ?? (isNeeded && !member.IsDeliveryUnknown ? WhyMayHaveOnlyCopy(id) : null);
     }
 
     private static bool IsMajority(int some, int all) => 2 * some > all;
@@ -98,7 +99,7 @@ internal sealed class Redundancy
             yield return new(ReplicaIncomplete, detail, id);
         }
 
-        if (member.Trouble is { } trouble && IsNeeded(member))
+        if (member.Trouble is { } trouble && (IsNeeded(member) || member.IsDeliveryUnknown))
         {
             yield return new(MemberUnavailable, $"{id} {trouble}", id);
         }
@@ -167,6 +168,16 @@ internal sealed class Redundancy
             ? new(MemberUnavailable, $"{count}: {down.Id} {down.Trouble}", down.Id)
             : new(TooFewVoters, count);
     }
+
+    private RedundancyProblem? WhyMayHaveOnlyCopy(string id) =>
+        _members.Values.FirstOrDefault(other => other.IsDeliveryUnknown) is { } down
+            ? new(
+                MemberUnavailable,
+                $"{id} may have the only running copy of a leaderless write that {down.Id} has coordinated: "
+                    + $"{down.Id} {down.Trouble}. Start it, or remove it",
+                down.Id
+            )
+            : null;
 
     private RedundancyProblem? WhyTableNeeds(ShardedTableFacts table, string id)
     {

@@ -18,6 +18,11 @@ internal sealed record MemberFacts(string Id, bool IsVoter)
     /// <summary>Whether it may have the only copy of a write, which it is still sending to other replicas.</summary>
     public bool HasUndeliveredRows { get; init; }
 
+    /// <summary>
+    /// Whether it can't say which leaderless writes it has coordinated, and has delivered to only one replica.
+    /// </summary>
+    public bool IsDeliveryUnknown { get; init; }
+
     /// <summary>The members whose peer port it can't connect to.</summary>
     public IReadOnlyList<string> BrokenLinks { get; init; } = [];
 }

@@ -15,7 +15,7 @@ internal enum RedundancyCode
     /// <summary>A new or emptied voter has not been filled yet.</summary>
     ReplicaIncomplete,
 
-    /// <summary>A voter, or an owner of partitions, is down, behind or stopping.</summary>
+    /// <summary>A voter, an owner of partitions or a possible coordinator is down, behind or stopping.</summary>
     MemberUnavailable,
 
     /// <summary>One voter can't connect to another.</summary>
@@ -50,7 +50,7 @@ internal sealed record RedundancyProblem(RedundancyCode Code, string Detail, str
             RedundancyCode.Repairing => "partitions have lost a replica, and are not repaired yet",
             RedundancyCode.Replacing => "the replacement of a voter is not finished",
             RedundancyCode.ReplicaIncomplete => "a voter's replica of the leaderless tables is incomplete",
-            RedundancyCode.MemberUnavailable => "a voter or an owner of partitions is unavailable",
+            RedundancyCode.MemberUnavailable => "a member is unavailable",
             RedundancyCode.LinkDown => "one voter can't connect to another",
             RedundancyCode.UnderReplicated => "partitions have fewer replicas than their table's n",
             RedundancyCode.RowsUndelivered => "a member has rows that it has yet to deliver to other replicas",

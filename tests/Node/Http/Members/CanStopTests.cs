@@ -139,6 +139,36 @@ public sealed class CanStopTests : IAsyncDisposable
         static bool IsUndelivered(Answer view) => view.Json.GetProperty("copy").GetProperty("undelivered").GetBoolean();
     }
 
+    [Fact, Long]
+    public async Task Dead_coordinator_keeps_the_replicas_running_until_it_is_removed()
+    {
+        await StartThreeAsync("");
+        await Leader.DoAsync("PUT /v1/tables/notes {'leaderless':{}}");
+        var learner = Start(3, "--promote never");
+        await learner.DoAsync("PUT /v1/tables/notes/rows/a?w=1 {}");
+        await learner.DoAsync(Redundant);
+
+        await learner.StopAsync();
+
+        Assert.Equal(503, await StatusAsync(Leader, Redundant));
+        await ExpectAsync("node can-stop n3", ExitCodes.PreconditionFailed, "that n4 has coordinated");
+        await ExpectAsync("node can-stop n4", ExitCodes.Ok, "n4 can be stopped");
+        await Leader.DoAsync("DELETE /v1/members/n4");
+        await Leader.DoAsync(Redundant);
+    }
+
+    [Fact, Long]
+    public async Task Loss_is_accepted_with_exit_code_0_while_a_member_is_down()
+    {
+        await StartThreeAsync("");
+        await Leader.DoAsync("PUT /v1/tables/notes {'leaderless':{}}");
+        await Leader.DoAsync(Redundant);
+        await _nodes[2].StopAsync();
+
+        await ExpectAsync("table compare notes", ExitCodes.Unavailable, "not finished");
+        await ExpectAsync("table compare notes --accept-loss", ExitCodes.Ok, "not finished");
+    }
+
     [Theory, Long]
     [InlineData("c")]
     [InlineData("a")]

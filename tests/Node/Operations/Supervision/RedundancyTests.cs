@@ -4,8 +4,8 @@ namespace RaftCluster.Tests.Node.Operations.Supervision;
 
 /// <summary>
 /// A member is a digit, a learner a letter. After it, <c>-</c> means down, <c>~</c> not filled, <c>&gt;</c> outgoing,
-/// <c>*</c> a new disk, <c>!</c> undelivered rows, and <c>/</c> no link to 1. A partition is its owners, then
-/// <c>&gt;</c> and its next owners.
+/// <c>*</c> a new disk, <c>!</c> undelivered rows, <c>?</c> down and perhaps with such rows, and <c>/</c> no link to 1.
+/// A partition is its owners, then <c>&gt;</c> and its next owners.
 /// </summary>
 public sealed class RedundancyTests
 {
@@ -29,6 +29,8 @@ public sealed class RedundancyTests
     [InlineData("1 2 3 4 5", "123 346", "Repairing", "")]
     [InlineData("1 2 3", "12", "UnderReplicated", "3")]
     [InlineData("1 2 3!", "", "RowsUndelivered", "12")]
+    [InlineData("1 2 3 a? b", "", "MemberUnavailable", "ab")]
+    [InlineData("1 2 3 4 5?", "", "MemberUnavailable", "5")]
     [InlineData("1 2 3/", "", "LinkDown", "13")]
     public void Members_may_stop_only_if_the_rest_suffices(
         string members,
@@ -66,7 +68,8 @@ public sealed class RedundancyTests
             members.Split(' '),
             member => new MemberFacts(member[..1], IsVoter: char.IsDigit(member[0]))
             {
-                Trouble = member.EndsWith('-') ? "is down" : null,
+                Trouble = member[^1] is '-' or '?' ? "is down" : null,
+                IsDeliveryUnknown = member.EndsWith('?'),
                 IsIncomplete = member.EndsWith('~'),
                 IsOutgoing = member.EndsWith('>'),
                 Disk = member.EndsWith('*') ? 2ul : 1,

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Features.Leaderless;
@@ -34,15 +35,24 @@ internal sealed partial class AntiEntropy
     /// <summary>Counts the calls of <see cref="InvalidateSchedule"/>. It is an input of every idle period.</summary>
     private long _invalidations;
 
+    private readonly Lock _membersGate = new();
+    private ImmutableArray<string> _members = [];
+
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
-    /// <summary>Whether a node may lack rows whose hints this one has lost, in a restart or an overflow.</summary>
-    public bool OwesComparisonTo(string node) =>
-        !_servedRequest.TryGetValue(node, out var served) || served != _requestedAt.GetValueOrDefault(node);
+    /// <summary>Whether a node may lack rows whose hints were lost, in a restart, an overflow or a removal.</summary>
+    public bool OwesComparisonTo(string node)
+    {
+        NoticeRemovals();
+        return !_servedRequest.TryGetValue(node, out var served) || served != _requestedAt.GetValueOrDefault(node);
+    }
 
     /// <summary>Tells <c>ReplicaMaintenance</c> whether to start <see cref="CompareDueAsync"/>, cheaply.</summary>
-    public bool MayBeDue(string node, bool includeVoterTables) =>
-        TimeLeft(_idle.GetValueOrDefault(node), InputsOf(node, includeVoterTables)) <= TimeSpan.Zero;
+    public bool MayBeDue(string node, bool includeVoterTables)
+    {
+        NoticeRemovals();
+        return TimeLeft(_idle.GetValueOrDefault(node), InputsOf(node, includeVoterTables)) <= TimeSpan.Zero;
+    }
 
     /// <summary>Runs the due comparisons with a node, until one fails. One call for a node may run at a time.</summary>
     /// <param name="includeVoterTables">
@@ -72,6 +82,24 @@ internal sealed partial class AntiEntropy
         if (!hasRejectedRows)
         {
             _servedRequest[node] = inputs.RequestedAt;
+        }
+    }
+
+    /// <summary>A removed member takes its hints along, so this replica may have the only copy of its writes.</summary>
+    private void NoticeRemovals()
+    {
+        var members = services.Gossip.MemberNames;
+        lock (_membersGate)
+        {
+            if (members != _members && _members.Except(members).Any())
+            {
+                foreach (var member in members)
+                {
+                    RequestComparison(member);
+                }
+            }
+
+            _members = members;
         }
     }
 
