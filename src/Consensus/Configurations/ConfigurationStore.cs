@@ -280,6 +280,25 @@ internal sealed class ConfigurationStore
         StoreCommitted(committed ?? _known[0]);
     }
 
+    /// <summary>
+    /// Called for a rebuild that an operator has asked for, who may want the node to leave its history. The first
+    /// configuration gets the index 0, so that any leader's replaces it. The stored ones count only with their entries.
+    /// </summary>
+    public void Unbind(ConfigurationAt initial)
+    {
+        lock (_gate)
+        {
+            // The initial members would leave the first node of a grown cluster alone, and make voters of learners.
+            var kept = _known[0].Configuration;
+            var members = initial.Configuration.Members;
+            var isUsable = members.Length > 1 && members.All(one => kept.Find(one.Id) is not { IsVoter: false });
+            if (_known[0].Index > 0)
+            {
+                Write([isUsable ? initial : initial with { Configuration = new(kept.Members) }, .. _known]);
+            }
+        }
+    }
+
     /// <summary>Writes the file again if it is missing or differs from memory, and returns whether it did.</summary>
     public bool Restore()
     {

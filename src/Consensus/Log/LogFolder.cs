@@ -19,6 +19,15 @@ internal static class LogFolder
     private const string Extension = ".log";
     private const int Digits = 16;
 
+    // The upper half of a sequence number tells a log from the one that it replaces.
+    private const long SegmentsPerLog = 1L << 32;
+
+    /// <summary>The number of the first segment of the log that has this segment.</summary>
+    public static long FirstOfLog(long sequence) => sequence - (sequence % SegmentsPerLog) + 1;
+
+    /// <summary>The first number for a log whose files never have the names of those of this segment's log.</summary>
+    public static long FirstOfNextLog(long sequence) => FirstOfLog(sequence) + SegmentsPerLog;
+
     public static string SegmentName(long sequence) =>
         sequence.ToString("x16", CultureInfo.InvariantCulture) + Extension;
 
@@ -43,6 +52,13 @@ internal static class LogFolder
         var read = file.Read(0, bytes);
         var error = SegmentHeader.TryRead(bytes[..read], out var header);
         return error is null ? header : null;
+    }
+
+    /// <summary>Like <see cref="Segments"/>, without those of a replaced log that an operator has put back.</summary>
+    public static List<long> SegmentsOfNewestLog(IDisk disk, string folder)
+    {
+        var all = Segments(disk, folder);
+        return all.FindAll(sequence => FirstOfLog(sequence) == FirstOfLog(all[^1]));
     }
 
     /// <summary>The sequence numbers of the segments in <paramref name="folder"/>, ascending.</summary>

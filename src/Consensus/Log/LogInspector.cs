@@ -52,7 +52,7 @@ public static class LogInspector
 
     internal static IEnumerable<LogFinding> Read(string folder, IDisk disk)
     {
-        var segments = LogFolder.Segments(disk, folder);
+        var segments = LogFolder.SegmentsOfNewestLog(disk, folder);
         // The segments before the last reset of the log are void. Without a reset this is 0, so none is.
         var resetSequence = segments.LastOrDefault(sequence => IsReset(disk, folder, sequence));
 

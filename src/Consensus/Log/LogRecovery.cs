@@ -44,10 +44,10 @@ internal sealed class LogRecovery
     /// <summary>Reads the log in <paramref name="folder"/>.</summary>
     /// <exception cref="LogDamageException">Something is not as it was written.</exception>
     /// <exception cref="DiskException">The disk failed.</exception>
-    public static LogRecovery Run(IDisk disk, string folder)
+    public static LogRecovery Run(IDisk disk, string folder, long firstSequence)
     {
         var recovery = new LogRecovery(disk, folder);
-        var segments = recovery.OpenAll();
+        var segments = recovery.OpenAll(firstSequence);
         // A segment with IsReset restarted the log after a snapshot, so the earlier ones are no longer part of it.
         var begin = Math.Max(0, segments.FindLastIndex(segment => segment.Header.IsReset));
         recovery.Void = segments[..begin];
@@ -59,9 +59,9 @@ internal sealed class LogRecovery
         return recovery;
     }
 
-    private List<Segment> OpenAll()
+    private List<Segment> OpenAll(long firstSequence)
     {
-        var sequences = LogFolder.Segments(_disk, _folder);
+        var sequences = LogFolder.SegmentsOfNewestLog(_disk, _folder).FindAll(sequence => sequence >= firstSequence);
         var segments = new List<Segment>(sequences.Count);
         foreach (var sequence in sequences)
         {

@@ -38,12 +38,19 @@ internal sealed class LogRemains
         var headers = paths.ConvertAll(path => LogFolder.HeaderOf(disk, path));
         for (var at = 0; at < paths.Count; at++)
         {
+            var before = (remains.Last, remains._end);
             remains._end = null;
             if (headers[at] is { } header)
             {
                 using var file = disk.Open(paths[at], DiskOpen.Read);
                 var next = headers.ElementAtOrDefault(at + 1);
                 remains.ReadSegment(file, header, next?.PreviousSalt == header.Salt ? next?.PreviousEnd : null);
+
+                // The empty log of a node that waits for a rebuild says nothing of the segments that were put back.
+                if (at > 0 && header.Sequence == LogFolder.FirstOfLog(header.Sequence) && remains.Last.Index == 0)
+                {
+                    (remains.Last, remains._end) = before;
+                }
             }
         }
 

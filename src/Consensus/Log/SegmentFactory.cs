@@ -43,7 +43,7 @@ internal sealed class SegmentFactory(
     )
     {
         var header = new SegmentHeader(
-            (previous?.Header.Sequence ?? 0) + 1,
+            previous?.Header.Sequence + 1 ?? options.FirstSequence,
             salts(),
             baseIndex,
             baseTerm,

@@ -248,7 +248,7 @@ public sealed partial class SegmentedLog : IRaftLog
             // later.
             SegmentedLog? log = null;
             var factory = new SegmentFactory(disk, folder, options, salts, failure => log?.Fail(failure));
-            var recovered = LogRecovery.Run(disk, folder);
+            var recovered = LogRecovery.Run(disk, folder, options.FirstSequence);
 
             // A log that has lost its end looks like one that was never longer. The sync marker, a file beside the
             // log, knows how far it was synced, and Check throws if the log ends before that.

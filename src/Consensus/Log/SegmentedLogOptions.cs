@@ -34,6 +34,9 @@ public sealed record SegmentedLogOptions
     /// <summary>The file that records how far the log was synced; null for none.</summary>
     internal SyncMarker? SyncMarker { get; init; }
 
+    /// <summary>The number with which a new log begins. Segments before it are ignored.</summary>
+    internal long FirstSequence { get; init; } = 1;
+
     internal void Check()
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(SegmentBytes, MinimumSegmentBytes);

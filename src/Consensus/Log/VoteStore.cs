@@ -156,13 +156,13 @@ public sealed class VoteStore : IVoteStore
             return;
         }
 
-        // A crash during the first start leaves only the segment number 1, without entries. It then has zeros where the
+        // A crash during the first start leaves only the first segment, without entries. It then has zeros where the
         // first record would be, or a mark (a record that only says that the log is synced).
         using var file = disk.Open(Path.Combine(folder, LogFolder.SegmentName(segments[0])), DiskOpen.Read);
         Span<byte> begin = stackalloc byte[LogRecord.HeaderBytes];
         var read = file.Read(SegmentHeader.RecordsBegin, begin);
         var hasEntries = begin[..read].ContainsAnyExcept((byte)0) && begin[LogRecord.KindAt] != LogRecord.Mark;
-        if (segments.Count > 1 || segments[0] != 1 || hasEntries)
+        if (segments.Count > 1 || segments[0] != LogFolder.FirstOfLog(segments[0]) || hasEntries)
         {
             throw new LogDamageException(
                 Path.Combine(folder, LogFolder.Vote),

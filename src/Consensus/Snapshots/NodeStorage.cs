@@ -137,7 +137,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
             // This has no effect if the folder has a configuration already.
             configurations.Initialize(ConfigurationAt.Initial(initial));
             var hasOthers = HasOthers(configurations);
-            RecordPossibleLoss(folders, configurations, isRebuildRequested: rebuild, warn);
+            RecordPossibleLoss(folders, configurations, initial, isRebuildRequested: rebuild, warn);
             LogMark? end = null;
             if (folders.Pointer is { Phase: RebuildPhase.DamageRecorded, Reason: var reason })
             {
@@ -170,6 +170,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
                 var former = folders is { Pointer.Phase: RebuildPhase.None, Aside.HasVote: true }
                     ? folders.Pointer
                     : null;
+                options = options with { FirstSequence = folders.Undo.FirstSequence };
                 try
                 {
                     return await OpenStoresAsync(folders, configurations, logFolder, options, stop, mayRebuild);
@@ -290,6 +291,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
     private static void RecordPossibleLoss(
         StoreFolders folders,
         ConfigurationStore configurations,
+        ImmutableArray<Member> initial,
         bool isRebuildRequested,
         Action<string>? warn
     )
@@ -301,12 +303,11 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
         }
         else if (isRebuildRequested && hasOthers)
         {
-            // No configuration is kept: it would bind the node to a history that the operator may want it to leave.
-            // The stored ones only name the nodes that the AddressGate asks.
             folders.BeginRebuild("an operator asked for it");
 
             // The other nodes also replace a list of members that was lost.
             new ConfigurationMarker(LocalDisk.Instance, data).Write(index: 0, checkedTerm: 0);
+            configurations.Unbind(ConfigurationAt.Initial(initial));
         }
         else if (folders.LacksLog)
         {

@@ -26,6 +26,15 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
             : null;
 
     /// <summary>
+    /// The number of the new log's first segment. A copy of a missing segment must never go into a file that the node
+    /// has open and writes to.
+    /// </summary>
+    public long FirstSequence =>
+        Former is not null && SyncMarker.Read(disk, folders.Data) is { } synced
+            ? LogFolder.FirstOfNextLog(synced.Sequence)
+            : 1;
+
+    /// <summary>
     /// Permits the undo, after corruption that each start finds again. Rows that have failed only while they were in
     /// use would open without an error, so they are never taken back.
     /// </summary>
@@ -44,34 +53,20 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
     /// <summary>Returns to the former rows and log, or resumes that after a crash.</summary>
     public bool TryRun()
     {
-        if (Former is not { } former || folders.Aside is not { HasVote: true, Folders.Count: <= 1 })
+        if (Former is not { } former || folders.Aside is not { HasVote: true, Folders.Count: <= 1 } || !IsLogWhole())
         {
             return false;
         }
 
-        // The new log has only this segment. If it has entries, it is the old one, which was put back.
-        var first = Path.Combine(Log, LogFolder.SegmentName(1));
-        var hasEntries = false;
-        LogRemains.Read(disk, Log, record => hasEntries |= record.File == first);
-        var inPlace = LogFolder.Segments(disk, Log).FindAll(sequence => sequence > 1 || hasEntries);
-        var quarantined = folders
-            .Aside.Folders.SelectMany(folder => LogFolder.Segments(disk, folder), (folder, number) => (folder, number))
-            .ToList();
-        if (quarantined.Exists(segment => inPlace.Contains(segment.number)))
+        var first = FirstSequence;
+        foreach (var number in LogFolder.Segments(disk, Log).Where(number => number >= first))
         {
-            // Either of the two copies may be the intact one, so neither replaces the other.
-            return false;
+            disk.Delete(Path.Combine(Log, LogFolder.SegmentName(number)));
         }
 
-        if (!hasEntries && LogFolder.Segments(disk, Log).Contains(1))
+        foreach (var (number, path) in FormerSegments().Where(segment => Path.GetDirectoryName(segment.Path) != Log))
         {
-            disk.Delete(first);
-        }
-
-        foreach (var (folder, number) in quarantined)
-        {
-            var name = LogFolder.SegmentName(number);
-            disk.Rename(Path.Combine(folder, name), Path.Combine(Log, name));
+            disk.Rename(path, Path.Combine(Log, LogFolder.SegmentName(number)));
         }
 
         disk.SyncFolder(Log);
@@ -82,17 +77,62 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
         return true;
     }
 
+    /// <summary>
+    /// Whether each former segment is there only once, and is as long as its synced records. One that is still being
+    /// copied is not. Of two copies either may be the intact one, so neither replaces the other.
+    /// </summary>
+    public bool IsLogWhole()
+    {
+        var segments = FormerSegments();
+        var headers = segments.ConvertAll(segment => LogFolder.HeaderOf(disk, segment.Path));
+        var ends = headers
+            .OfType<SegmentHeader>()
+            .Select(next => (Sequence: next.Sequence - 1, End: next.PreviousEnd))
+            .Concat(SyncMarker.Read(disk, folders.Data) is { } synced ? [(synced.Sequence, synced.End)] : [])
+            .ToLookup(known => known.Sequence, known => known.End);
+        return segments.DistinctBy(segment => segment.Number).Count() == segments.Count
+            && segments.TrueForAll(segment =>
+            {
+                using var file = disk.Open(segment.Path, DiskOpen.Read);
+                return file.Length >= ends[segment.Number].Append(SegmentHeader.RecordsBegin).Max();
+            });
+    }
+
     /// <summary>A text that changes when one of the former files does; null if there is no way back to them.</summary>
-    public string? ListFiles() =>
-        Former is { } former
-            ? string.Join(
-                '\n',
-                from folder in folders.Aside.Folders.Append(Log).Append(Path.Combine(folders.Data, former.Folder))
-                where Directory.Exists(folder)
-                from file in LocalDisk.Guard("listing", folder, () => new DirectoryInfo(folder).GetFiles())
-                where folder != Log || Path.GetExtension(file.Name) == ".log"
-                orderby file.FullName
-                select $"{file.FullName} {file.Length} {file.LastWriteTimeUtc.Ticks}"
-            )
-            : null;
+    public string? ListFiles()
+    {
+        if (Former is not { } former)
+        {
+            return null;
+        }
+
+        var rows = new DirectoryInfo(Path.Combine(folders.Data, former.Folder));
+        return LocalDisk.Guard(
+            "listing",
+            folders.Data,
+            () =>
+                string.Join(
+                    '\n',
+                    from file in FormerSegments()
+                        .Select(segment => new FileInfo(segment.Path))
+                        .Concat(rows.Exists ? rows.GetFiles() : [])
+                    orderby file.FullName
+                    select $"{file.FullName} {file.Length} {file.LastWriteTimeUtc.Ticks}"
+                )
+        );
+    }
+
+    /// <summary>The segments that were quarantined, and those that an operator has put back.</summary>
+    private List<(long Number, string Path)> FormerSegments()
+    {
+        var first = FirstSequence;
+        return
+        [
+            .. from folder in folders.Aside.Folders.Append(Log)
+            where Directory.Exists(folder)
+            from number in LogFolder.Segments(disk, folder)
+            where folder != Log || number < first
+            select (number, Path.Combine(folder, LogFolder.SegmentName(number))),
+        ];
+    }
 }

@@ -135,13 +135,8 @@ internal sealed partial class FileWatch : IAsyncDisposable
             _reported.Clear();
         }
 
-        // A segment that is put back may replace the new, empty one. A repair would delete it.
         Try(ListGivenUpFiles);
-        if (_lastSeen is null || _lastSeen == _givenUp)
-        {
-            Array.ForEach(stores, store => Try(() => RepairLog(store)));
-        }
-
+        Array.ForEach(stores, store => Try(() => RepairLog(store)));
         Try(() =>
         {
             _storage.RestoreSmallFiles(file => LogRestored(_log, file));
@@ -157,8 +152,8 @@ internal sealed partial class FileWatch : IAsyncDisposable
         var files = _storage.Folders.Undo.ListFiles();
         _givenUp ??= files;
 
-        // Two equal listings show that the copying has ended.
-        if (files is not null && files != _givenUp && files == _lastSeen)
+        // Two equal listings show that the copying has ended, unless it merely pauses.
+        if (files is not null && files != _givenUp && files == _lastSeen && _storage.Folders.Undo.IsLogWhole())
         {
             _fileIsBack.TrySetResult();
         }

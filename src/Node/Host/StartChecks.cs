@@ -29,8 +29,9 @@ internal static partial class StartChecks
     /// </summary>
     public static NodeOptions WithKnownAddresses(NodeOptions options, NodeStorage storage, NodeIdentity identity)
     {
-        // A node that began with an empty directory may be replaying the addresses that it had before a move.
-        var stored = identity.SelfIn(storage.IsNew ? null : storage.Newest.Configuration);
+        // A node that began with an empty directory or log may be replaying the addresses that it had before a move.
+        var members = IsBeingRebuilt(storage) ? storage.Configurations.Last! : storage.Newest;
+        var stored = identity.SelfIn(storage.IsNew ? null : members.Configuration);
         return options with
         {
             // Correct the scheme, because the stored address may be from before TLS was turned on or off.

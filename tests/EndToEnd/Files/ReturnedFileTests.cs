@@ -28,7 +28,7 @@ public sealed class ReturnedFileTests : ClusterTests
         await Task.WhenAll(nodes.Select(node => node.SaysAsync("is being rebuilt")));
         foreach (var (node, file) in files)
         {
-            File.Move(SweptCluster.CopyOf(node, folder), file, overwrite: true);
+            File.Copy(SweptCluster.CopyOf(node, folder), file, overwrite: true);
         }
 
         await Task.WhenAll(nodes.Select(rows.RequireAsync));

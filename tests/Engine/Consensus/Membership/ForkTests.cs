@@ -263,6 +263,38 @@ public sealed class ForkTests
     }
 
     [Theory, Long]
+    [InlineData("compacted")]
+    [InlineData("corrupt")]
+    public async Task Requested_rebuild_takes_a_node_out_of_a_copy(string what)
+    {
+        await using var cluster = await TestCluster.StartAsync(3, options => options with { StrictAddresses = true });
+        await using var fork = TestCluster.Make(0);
+        await ForkAsync(cluster, fork, isRemoved: false);
+        var data = cluster.FolderOf("n3");
+        Directory.Delete(data, recursive: true);
+        Directory.Move(fork.FolderOf("n3"), data);
+        if (what == "corrupt")
+        {
+            File.Delete(Path.Combine(data, "store/CURRENT"));
+        }
+
+        await using (var bound = await NodeStorage.OpenAsync(data, cluster.Members))
+        {
+            bound.Configurations.BeforeCompaction(bound.Log, bound.Log.LastIndex);
+            Assert.NotEqual(cluster.Members[0], bound.Newest.Configuration.Find("n1")!.Member);
+        }
+
+        await (await NodeStorage.OpenAsync(data, cluster.Members, rebuild: true)).DisposeAsync();
+        foreach (var member in cluster.Members)
+        {
+            await cluster.StartAsync(member.Id);
+        }
+
+        await Eventually.HoldsAsync("n3 is rebuilt", () => cluster["n3"].Status.RebuildReason is null);
+        Assert.Equal(cluster.Members, cluster["n3"].Status.Members.Select(one => one.Member));
+    }
+
+    [Theory, Long]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Strict_node_accepts_added_voters_only_if_they_are_confirmed(bool hasJoin)

@@ -1,6 +1,7 @@
 using RaftCluster.Node;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.StateMachine;
@@ -197,6 +198,53 @@ public sealed class HealingTests
         Assert.Null(storage.RebuildReason);
         Assert.Equal(before, storage.Rows.Applied);
         Assert.Equal(["log", "store"], Directory.GetDirectories(data).Select(Path.GetFileName).Order());
+    }
+
+    [Theory, InlineData(0), InlineData(100), InlineData(5000)]
+    public async Task Segment_that_is_being_copied_back_is_neither_taken_nor_changed(int copied)
+    {
+        await using var cluster = await StartAsync();
+        var before = cluster.Rows("n2").Applied;
+        await cluster.StopAsync("n2");
+        var data = cluster.FolderOf("n2");
+        var file = Path.Combine(data, Segment);
+        var bytes = File.ReadAllBytes(file);
+        File.Delete(file);
+        await using (var waiting = await NodeStorage.OpenAsync(data, cluster.Members))
+        {
+            // As cp does, this writes into a file that has the name already.
+            File.WriteAllBytes(file, bytes[..copied]);
+        }
+
+        await using (var restarted = await NodeStorage.OpenAsync(data, cluster.Members))
+        {
+            Assert.NotNull(restarted.RebuildReason);
+            File.AppendAllBytes(file, bytes[copied..]);
+        }
+
+        Assert.Equal(bytes, File.ReadAllBytes(file));
+        Assert.Equal(
+            (before.Term, before.Index),
+            LogRemains.Read(LocalDisk.Instance, Path.GetDirectoryName(file)!).Last
+        );
+        await using var storage = await NodeStorage.OpenAsync(data, cluster.Members);
+        Assert.Equal((null, before), (storage.RebuildReason, storage.Rows.Applied));
+    }
+
+    [Fact]
+    public async Task Segment_that_comes_back_after_the_rebuild_is_ignored()
+    {
+        await using var cluster = await StartAsync();
+        await cluster.StopAsync("n2");
+        var data = cluster.FolderOf("n2");
+        File.Move(Path.Combine(data, Segment), data + ".away");
+        await cluster.StartAsync("n2");
+        await Eventually.HoldsAsync("n2 is rebuilt", () => cluster["n2"].Status.RebuildReason is null);
+
+        File.Copy(data + ".away", Path.Combine(data, Segment), overwrite: true);
+
+        Assert.Null((await ScrubOftenAsync(cluster, "n2")).Damage);
+        Assert.Null(cluster["n2"].Status.RebuildReason);
     }
 
     [Theory, InlineData("an entry"), InlineData("log/vote"), InlineData("--rebuild")]
