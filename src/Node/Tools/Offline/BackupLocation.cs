@@ -208,9 +208,7 @@ internal sealed class BackupLocation : IDisposable
         }
 
         var own = BackupOwner.Of(restored).History;
-        var files = _singleFileUrl is null
-            ? _listed
-            : (await ListAsync(own, start: null)).SelectMany(history => history.Files);
+        var files = _singleFileUrl is null ? _listed : await FilesOfAsync(own);
         return
         [
             .. from file in files.Concat(await OtherHistoriesAsync(own))
@@ -230,6 +228,20 @@ internal sealed class BackupLocation : IDisposable
     private static bool IsUrl(string word) => word.Contains("://", StringComparison.Ordinal);
 
     private static BackupException UsageError(string message) => new(message, ExitCode.Usage);
+
+    // Credentials that may only read one file suffice to restore it.
+    private async Task<IEnumerable<ArchivedFile>> FilesOfAsync(string history)
+    {
+        try
+        {
+            return (await ListAsync(history, start: null)).SelectMany(one => one.Files);
+        }
+        catch (S3RejectedException failed)
+        {
+            Warn($"REVOKED TOKENS MAY WORK AGAIN: the later backups can't be listed: {failed.Message}");
+            return [];
+        }
+    }
 
     private async Task<List<ArchivedFile>> OtherHistoriesAsync(string own)
     {

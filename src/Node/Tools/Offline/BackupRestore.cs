@@ -123,11 +123,28 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var tables = RestoredReplicas.Gather(chain, rowsFolder, position.Revision);
         MoveLeaderlessRowsForImport(rowsFolder, folder.Path);
 
-        // 3. Repeat the revocations that came after the target.
+        // 3. Repeat the revocations that came after the target, and keep the authentication that was turned on since.
         var access = RestoredAccess.Of(rowsFolder);
-        if (access is not null)
+        var protection = last;
+        var needsLater = access is not null || !last.RequiresTokens;
+        foreach (
+            var (name, files) in needsLater ? await LaterBackups.ListAsync(position, chain, location, Cluster) : []
+        )
         {
-            await LaterBackups.ReadAllAsync(access, chain, location, Cluster, Path.Combine(folder.Path, "later"));
+            if (access is not null)
+            {
+                new LaterBackups(access, name, files, Path.Combine(folder.Path, "later"), location.Warn).Read();
+            }
+
+            if (!last.RequiresTokens && LaterBackups.NewestHeader(files, location.Warn) is { } newest)
+            {
+                protection = protection with
+                {
+                    RequiresTokens = protection.RequiresTokens || newest.RequiresTokens,
+                    RequiresClientCertificates =
+                        protection.RequiresClientCertificates || newest.RequiresClientCertificates,
+                };
+            }
         }
 
         var (start, stateVersion) = access?.Store(rowsFolder, last.StateVersion) ?? (position, last.StateVersion);
@@ -173,7 +190,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             ConfigurationStore.Replace(disk, folder.Path, new ConfigurationAt(start.Index, start.Term, members));
         }
 
-        return new Restored(position, NewIdentity(last), RaisedTo: raises ? start.Revision : null)
+        return new Restored(position, NewIdentity(protection), RaisedTo: raises ? start.Revision : null)
         {
             Leaderless = tables.FindAll(table => !postponedTables.Contains(table.Name)),
             PostponedTables = postponedTables,

@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.S3;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
@@ -35,30 +36,33 @@ internal sealed class LaterBackups(
 
     // The changes up to this revision are none of the later ones. Another incarnation may have used any revision anew.
     private readonly long _start = incarnation is null ? access.Position.Revision : 0;
-    private bool _isOfOtherCluster;
 
-    /// <summary>Reads the restored incarnation, and each one of the same cluster that has followed it.</summary>
+    /// <summary>Lists the later files of the restored incarnation, and of each one that has followed it.</summary>
     /// <param name="newName">The name that the restore gives the cluster; null if it keeps its name.</param>
-    public static async Task ReadAllAsync(
-        RestoredAccess access,
+    /// <returns>The restored incarnation has no name.</returns>
+    public static async Task<List<(string? Incarnation, List<LaterFile> Files)>> ListAsync(
+        AppliedPosition position,
         BackupChain restored,
         BackupLocation location,
-        string? newName,
-        string scratch
+        string? newName
     )
     {
         var first = restored.Backups[0].Header;
-        var time = UnixTime.FromMicroseconds(access.Position.Time);
+        var time = UnixTime.FromMicroseconds(position.Time);
         var own = BackupOwner.Of(first).History;
-        var all = (await location.LaterFilesAsync(access.Position.Revision, time, restored.Last)).ToLookup(file =>
+        var all = (await location.LaterFilesAsync(position.Revision, time, restored.Last)).ToLookup(file =>
             file.History
         );
-        List<LaterFile> ownFiles = [.. all[own].Where(file => file.Revision >= access.Position.Revision)];
-        new LaterBackups(access, incarnation: null, ownFiles, scratch, location.Warn).Read();
+        List<(string?, List<LaterFile>)> found =
+        [
+            (null, [.. all[own].Where(file => file.Revision >= position.Revision)]),
+        ];
         foreach (var other in all.Where(other => other.Key != own && HasFollowed(other)))
         {
-            new LaterBackups(access, other.Key, [.. other], scratch, location.Warn).Read();
+            found.Add((other.Key, [.. other]));
         }
+
+        return found;
 
         // Two restores of one backup have the same epoch, so the later one shows only in its times.
         bool HasFollowed(IEnumerable<LaterFile> other) =>
@@ -66,6 +70,30 @@ internal sealed class LaterBackups(
             && (one.Cluster == first.Cluster || one.Cluster == newName)
             && other.Any(file => file.CreatedAt > time)
             && (one.Epoch > first.Epoch || other.All(file => file.CreatedAt > first.CreatedAt));
+    }
+
+    /// <summary>The header of the newest readable file, which says how its node was protected; null for none.</summary>
+    public static BackupHeader? NewestHeader(List<LaterFile> files, Action<string> warn)
+    {
+        Exception? failure = null;
+        foreach (var file in files.OrderByDescending(file => file.CreatedAt).Take(MaxWarnings))
+        {
+            try
+            {
+                return file.Input.ReadHeader();
+            }
+            catch (Exception failed) when (IsFaultOfFile(failed))
+            {
+                failure = failed;
+            }
+        }
+
+        if (failure is not null)
+        {
+            warn($"the later backups don't show whether tokens were turned on since: {failure.Message}");
+        }
+
+        return null;
     }
 
     private static bool IsFaultOfFile(Exception failure) =>
@@ -76,15 +104,10 @@ internal sealed class LaterBackups(
                 or UnauthorizedAccessException
                 or StorageException { Fault: StorageFault.Corrupt };
 
-    private void Read()
+    public void Read()
     {
-        // Only its rows show whether another incarnation descends from this cluster, or merely has its name.
+        // Only its rows show what another incarnation has lacked from its start.
         var full = incarnation is null ? null : ReadNewestFull(after: -1);
-        if (_isOfOtherCluster)
-        {
-            return;
-        }
-
         var newest = files.Select(file => file.Revision).Append(_start).Max();
         var gaps = ReadIncrements(newest);
         full ??= gaps is [var first, ..] ? ReadNewestFull(first.After) : null;
@@ -205,14 +228,10 @@ internal sealed class LaterBackups(
             chain.Assemble(scratch);
             using var store = RowStore.Open(scratch);
             using var rows = store.Read();
-            _isOfOtherCluster = incarnation is not null && !access.MayShareOriginWith(rows, chain.Last.StateVersion);
-            if (!_isOfOtherCluster)
-            {
-                // Another incarnation began at or before its oldest file. It never had what was created after that.
-                var shared = incarnation is null ? _start : files.Min(one => one.Revision);
-                access.Observe(rows, Math.Min(shared, access.Position.Revision));
-            }
 
+            // Another incarnation began at or before its oldest file. It never had what was created after that.
+            var shared = incarnation is null ? _start : files.Min(one => one.Revision);
+            access.Observe(rows, Math.Min(shared, access.Position.Revision));
             return true;
         }
         catch (Exception failed) when (IsFaultOfFile(failed))

@@ -147,7 +147,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
         if (Newest is null)
         {
-            return "none of these directories can be used: restore a backup instead";
+            return "none of these directories can be used: restore a backup instead, or use "
+                + $"{RecoverCommand.Skip} if the report suggests it";
         }
 
         var clusters = folders

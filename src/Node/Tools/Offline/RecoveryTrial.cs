@@ -97,7 +97,9 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
             .ToList();
         if (stores.Count == 0 && log.Base.Index > 0)
         {
-            return $"entry {log.Base.Index} is missing from all logs and all readable rows of these directories";
+            var skip = $"{RecoverCommand.Skip} {string.Join(',', skips.Append(log.Base.Index).Order())}";
+            return $"entry {log.Base.Index} is missing from all logs and all readable rows of these directories"
+                + (log.IsBaseInGap ? $". To leave it out, use {skip}" : "");
         }
 
         stores.RemoveAll(store => skips.Any(index => index <= store.Position.Index));

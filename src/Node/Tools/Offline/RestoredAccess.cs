@@ -1,10 +1,8 @@
 using System.Text;
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
@@ -23,11 +21,9 @@ internal sealed class RestoredAccess
     // The later rows of $revoked. Without them, 'site check' would copy a revoked token back from another site.
     private readonly Dictionary<string, byte[]> _revokedAtSite = [];
     private readonly List<KnownAccess> _known = [];
-    private readonly HashSet<ulong> _timelines;
     private bool _hasAddedRevision;
 
-    private RestoredAccess(IRowReader rows) =>
-        (Position, _timelines) = (rows.Position, [.. rows.Timelines.Listed.Select(timeline => timeline.Id)]);
+    private RestoredAccess(IRowReader rows) => Position = rows.Position;
 
     /// <summary>The position to which the rows were restored.</summary>
     public AppliedPosition Position { get; }
@@ -98,31 +94,6 @@ internal sealed class RestoredAccess
                 _revokedAtSite[Encoding.UTF8.GetString(row.Key.Span)] = row.Value.ToArray();
             }
         }
-    }
-
-    /// <summary>
-    /// Whether other rows may descend from the same cluster. They don't if they have none of its timelines, and have
-    /// never had one of its secrets. Both are random.
-    /// </summary>
-    public bool MayShareOriginWith(IRowReader other, int stateVersion)
-    {
-        var secrets = _credentials
-            .Where(one => one.Key.Table == SystemTables.Tokens)
-            .Select(one => (one.Key.Name, Row: TokenRow.Read(one.Value.Restored)))
-            .Where(token => token.Row.Password is null)
-            .ToList();
-        var recordsRevocations = stateVersion >= EntryFormats.OfHandovers;
-        return secrets is []
-            || !recordsRevocations
-            || other.Timelines.Listed.Any(timeline => _timelines.Contains(timeline.Id))
-            || secrets.Exists(token =>
-                Revocations.HasToken(other, token.Name, token.Row.Hash.AsSpan())
-                || (
-                    other.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(token.Name), other.Position.Revision)
-                        is { } row
-                    && TokenRow.Read(row.Value.ToArray()).Hash.SequenceEqual(token.Row.Hash)
-                )
-            );
     }
 
     /// <summary>Records the last revision and time of an incarnation up to which no change was missed.</summary>
@@ -221,8 +192,6 @@ internal sealed class RestoredAccess
     {
         /// <summary>The revision that created its row. A row with another one has only the same name.</summary>
         public long Created => created;
-
-        public byte[] Restored { get; } = restored;
 
         /// <summary>What is left of its row; null if it is revoked.</summary>
         public byte[]? Value { get; private set; } = restored;

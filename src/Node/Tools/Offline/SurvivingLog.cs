@@ -51,10 +51,14 @@ internal sealed class SurvivingLog
 
         _chain.Reverse();
         Base = at.Index == 0 ? default : at;
+        IsBaseInGap = at.Index == 1 || records.Keys.Any(one => one.Index < at.Index);
     }
 
     /// <summary>The newest entry that no log has; 0 if the chain begins with the first entry.</summary>
     public LogPosition Base { get; }
+
+    /// <summary>Whether that entry is lost from the middle of a log, and not compacted with all before it.</summary>
+    public bool IsBaseInGap { get; }
 
     /// <summary>Whether the chain leads on from rows at this position.</summary>
     public bool Continues(AppliedPosition rows)

@@ -161,12 +161,9 @@ public sealed class RestoredAccessTests : IDisposable
         second.Do(new Operation.Delete(Tokens, Bytes("later")));
         await ArchiveAsync(second, ofSecond, since: 2);
 
-        // Neither a cluster of another name counts, nor one that only has the same name.
+        // A cluster of another name does not count.
         second.Do(new Operation.Delete(Tokens, Bytes("kept")));
         await ArchiveAsync(second, ofSecond with { Cluster = "staging", ClusterId = "3333333333333333" });
-        using var stranger = RowStore.Open(_folder.Sub("stranger"));
-        stranger.Do(Put(Tokens, "kept", (_writer with { Hash = [.. TokenRow.HashOf("other")] }).ToJson()));
-        await ArchiveAsync(stranger, ofSecond with { ClusterId = "4444444444444444", Node = "n4" });
 
         var run = namesArchive
             ? await RestoreAsync("archive", "--history", BackupOwner.Of(first).History)
@@ -179,6 +176,53 @@ public sealed class RestoredAccessTests : IDisposable
             StringComparison.Ordinal
         );
         Assert.DoesNotContain("MAY WORK AGAIN", run.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Incarnation_that_shares_no_token_still_revokes()
+    {
+        _live.Do(Put(SystemTables.Issuers, "id", IssuerOf("'deny':[]")));
+        _live.Checkpoint(_folder.Sub("second"));
+        _live.Do(Put(Tokens, "never-there", _writer.ToJson()));
+        var (first, file) = await ArchiveAsync(_live, BackupFiles.Header);
+        using var second = RowStore.Open(_folder.Sub("second"));
+        var ofSecond = first with
+        {
+            ClusterId = "2222222222222222",
+            Epoch = 2,
+            CreatedAt = first.CreatedAt.AddHours(1),
+        };
+        await ArchiveAsync(second, ofSecond);
+        second.Do(new Operation.Delete(SystemTables.Issuers, Bytes("id")));
+        await ArchiveAsync(second, ofSecond, since: 1);
+
+        await RestoreAsync(file);
+
+        Assert.Empty(Restored(SystemTables.Issuers));
+        Assert.Equal(["never-there"], Restored(Tokens).Keys);
+    }
+
+    [Theory]
+    [InlineData(true, false, "--admin-token-file")]
+    [InlineData(false, true, "--tls-client-required")]
+    public async Task Authentication_that_was_turned_on_later_stays_on(bool tokens, bool certificates, string option)
+    {
+        _live.Do(Entries.Put("a", "1"));
+        var (open, _) = await ArchiveAsync(_live, BackupFiles.Header);
+        _live.Do(Entries.Put("a", "2"));
+        var secured = open with
+        {
+            RequiresTokens = tokens,
+            RequiresClientCertificates = certificates,
+            CreatedAt = open.CreatedAt.AddHours(1),
+        };
+        await ArchiveAsync(_live, secured);
+
+        var run = await RestoreAsync("archive", "--to-revision", "1");
+
+        Assert.Contains(option, run.Output, StringComparison.Ordinal);
+        var identity = NodeIdentity.Read(File.ReadAllBytes(Path.Combine(Data, DataFolder.IdentityName)))!;
+        Assert.True(identity.LastStart!.Authenticates);
     }
 
     [Fact]

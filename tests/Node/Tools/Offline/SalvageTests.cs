@@ -98,6 +98,7 @@ public sealed class SalvageTests : IDisposable
         await MakeAsync();
         Array.ForEach(Folders, data => FlipEntry(data, 180));
         await IsRejectedAsync("entry 180 is missing from all logs");
+        await IsRejectedAsync("use --skip-entry 180");
         await RecoversAllButAsync(180);
     }
 
