@@ -33,7 +33,7 @@ internal static class RedundancyChecks
         };
     }
 
-    /// <summary>Reports a zone without which the voters have no quorum, if the members are in several zones.</summary>
+    /// <summary>Reports a zone without which the voters have no quorum.</summary>
     private static IEnumerable<Finding> Zones(IReadOnlyList<ExaminedNode> nodes, RedundancyInfo? info)
     {
         var status = (ExaminedNode.LeaderOf(nodes) ?? nodes.FirstOrDefault(node => node.View.Status is not null))
@@ -41,16 +41,14 @@ internal static class RedundancyChecks
             .Status;
         var members = (status?.Members ?? []).Where(member => !member.Replica).ToList();
         var voters = members.FindAll(member => member.Role == "voter");
-        if (members.Select(ZoneOf).OfType<string>().Distinct().Count() < 2)
-        {
-            return [];
-        }
 
+        // A cluster in one zone may be meant to be, so it does not change the exit code.
+        var hasSeveral = members.Select(ZoneOf).OfType<string>().Distinct().Count() > 1;
         return from zone in voters.GroupBy(ZoneOf, voter => voter.Id)
             let count = zone.Count()
             where zone.Key is not null && count > 1 && 2 * count >= voters.Count
             select new Finding(
-                2 * count > voters.Count ? Severity.Warning : Severity.Note,
+                hasSeveral && 2 * count > voters.Count ? Severity.Warning : Severity.Note,
                 "zones",
                 Node: null,
                 $"the zone {zone.Key} has {count} of the {voters.Count} voters ({string.Join(", ", zone)}): "

@@ -185,6 +185,25 @@ public sealed class BackupSaveTests : IDisposable
     }
 
     [Fact]
+    public async Task Emptied_nodes_of_another_cluster_id_do_not_outvote_the_survivor()
+    {
+        var members = TestNode.Members(3);
+        await using var first = await StartEmptiedAsync(0);
+        await using var second = await StartEmptiedAsync(1);
+        await using var survivor = await TestNode.StartAsync(members[2], members);
+        survivor.Consensus.Do(Entries.Put("a", "1"));
+        var prompt = new Prompt { Endpoints = string.Join(',', members.Select(member => member.Url)) };
+
+        var code = await prompt.RunAsync("backup", "save", File, "--local");
+
+        Assert.True(code == ExitCodes.Ok, prompt.Error);
+        Assert.Contains("from n3", prompt.Out + prompt.Error, StringComparison.Ordinal);
+
+        Task<TestNode> StartEmptiedAsync(int index) =>
+            TestNode.StartAsync(members[index], members, options => options with { ClusterId = 7 }, history: new(7, 1));
+    }
+
+    [Fact]
     public async Task Node_that_has_never_caught_up_refuses_a_local_backup()
     {
         var members = TestNode.Members(2);

@@ -148,6 +148,29 @@ public sealed class DoctorTests
         }
     }
 
+    [Theory]
+    [InlineData("a a a", "Note")]
+    [InlineData("a a b", "Warning")]
+    [InlineData("a b c", "")]
+    [InlineData("- - -", "")]
+    public void Zone_with_a_majority_warns_only_if_there_is_another(string zones, string severity)
+    {
+        var found = DoctorCommand.Examine([.. zones.Split(' ').Select((zone, at) => In(zone, $"n{at + 1}"))]);
+
+        Assert.Equal(
+            severity,
+            string.Concat(found.Findings.Where(one => one.Check == "zones").Select(one => one.Severity))
+        );
+        Assert.Equal(severity == "Warning" ? 1 : 0, found.ExitCode);
+
+        static ExaminedNode In(string zone, string id)
+        {
+            var node = Patient(id, "");
+            var options = new Dictionary<string, string> { [zone == "-" ? "node" : "zone"] = zone };
+            return node with { Report = node.Report! with { Options = options } };
+        }
+    }
+
     [Fact]
     public void Profile_is_suggested_to_nodes_that_could_have_it_with_exit_code_0()
     {
