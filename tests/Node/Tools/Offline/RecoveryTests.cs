@@ -119,7 +119,8 @@ public sealed class RecoveryTests : IDisposable
         var alone = await RunAsync("--data", _folder.Sub("n1"), "--i-accept-data-loss");
         Assert.Equal(ExitCode.DataFolder, alone.Code);
         Assert.Contains(
-            "none of these directories can be used: restore a backup instead; nothing was changed",
+            "none of these directories can be used: restore a backup instead, or use --skip-entry if the report "
+                + "suggests it; nothing was changed",
             alone.Error,
             StringComparison.Ordinal
         );
