@@ -22,6 +22,8 @@ internal sealed class Access(Drill drill) : IDisposable
     /// <summary>The options with which <c>raftctl</c> can ask every node, even on a busy machine.</summary>
     public const string AsOperator = $"--token-file {OperatorToken}-token --timeout 1m";
 
+    public const string Issuer = "/v1/issuers/shop";
+
     private readonly ECDsa _signingKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
     private readonly List<string> _denied = [];
 
@@ -97,32 +99,32 @@ internal sealed class Access(Drill drill) : IDisposable
     }
 
     /// <summary>Defines the issuer, with one more subject that it denies.</summary>
-    public async Task DenyAsync(string subject)
+    public Task DenyAsync(string subject) => drill.Api.RequireAsync("PUT", Issuer, Deny(subject));
+
+    /// <summary>Notes that a subject must stay out, and returns the issuer's definition that denies it.</summary>
+    public string Deny(string subject)
     {
         _denied.Add($"\"{subject}\"");
+        Bar($"shop:{subject}");
         var point = _signingKey.ExportParameters(includePrivateParameters: false).Q;
         var (x, y) = (Base64Url.EncodeToString(point.X), Base64Url.EncodeToString(point.Y));
-        _ = await drill.Api.RequireAsync(
-            "PUT",
-            "/v1/issuers/shop",
-            $$$"""
-            {"issuer":"https://id.example","audience":"raft","rules":[{"role":"write"}],"deny":[{{{string.Join(
-                ',',
-                _denied
-            )}}}],
+        var denied = string.Join(',', _denied);
+        return $$$"""
+            {"issuer":"https://id.example","audience":"raft","rules":[{"role":"write"}],"deny":[{{{denied}}}],
              "keys":{"keys":[{"kty":"EC","crv":"P-256","kid":"1","x":"{{{x}}}","y":"{{{y}}}"}]}}
-            """
-        );
-        Bar($"shop:{subject}");
+            """;
     }
 
     /// <summary>Gives a host a new certificate for its name and address, the CAs, and its token file.</summary>
-    public async Task ProvisionAsync(Host host)
+    public Task ProvisionAsync(Host host) => ProvisionAsync(host, $"{host.Id}.example.com");
+
+    /// <summary>The same, with the further names by which clients reach it.</summary>
+    public async Task ProvisionAsync(Host host, string names)
     {
         var (desk, issued) = (drill.Operator, $"certs/{host.Id}");
         Array.ForEach([$"{issued}.crt", $"{issued}.key"], file => File.Delete(desk.PathOf(file)));
         var issue = drill.Page("security.md#in-five-commands")["raftctl cert node"];
-        _ = await desk.RunAsync(issue.For(("n1", host)).Replace(("raft1.example.com", $"{host.Id}.example.com")));
+        _ = await desk.RunAsync(issue.For(("n1", host)).Replace(("raft1.example.com", names)));
         host.Write("/etc/raftcluster/node.crt", desk.Read($"{issued}.crt"));
         host.Write("/etc/raftcluster/node.key", desk.Read($"{issued}.key"));
         host.Write("/etc/raftcluster/ca.crt", desk.Read(CaFile));

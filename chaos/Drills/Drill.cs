@@ -57,6 +57,9 @@ internal sealed class Drill : IDisposable
 
     public Release Current { get; }
 
+    /// <summary>How many nodes each site has, in a procedure with sites of its own.</summary>
+    public int SiteNodes { get; init; } = 1;
+
     /// <summary>The operator's workstation. It has the CA in <c>certs</c>, and <c>admin-token</c>.</summary>
     public Host Operator { get; }
 

@@ -24,6 +24,18 @@ internal sealed class DrillCommand
         DefaultValueFactory = _ => 1,
     };
 
+    private readonly Option<int> _runs = new("--runs")
+    {
+        Description = "Runs each procedure this many times, with seeds from --seed upwards.",
+        DefaultValueFactory = _ => 1,
+    };
+
+    private readonly Option<int> _siteNodes = new Option<int>("--site-nodes")
+    {
+        Description = "How many nodes each site has, in the drills of three regions.",
+        DefaultValueFactory = _ => 1,
+    }.AcceptOnlyFromAmong("1", "3", "5");
+
     private readonly Option<int> _jobs = new("--jobs")
     {
         Description = "How many drills run at a time.",
@@ -56,17 +68,21 @@ internal sealed class DrillCommand
 
     private readonly Option<bool> _inside = new("--inside") { Hidden = true };
 
-    public static Command Create()
+    public static Command Create() =>
+        Create("drill", "Follows the procedures of the manual on production clusters, and checks the result.");
+
+    /// <summary>Creates the command under any name, with the procedures that it runs unless others are named.</summary>
+    public static Command Create(string name, string description, params string[] defaults)
     {
         var own = new DrillCommand();
-        var command = new Command(
-            "drill",
-            "Follows the procedures of the manual on production clusters, and checks the result."
-        )
+        own._names.DefaultValueFactory = defaults is [] ? null : _ => defaults;
+        var command = new Command(name, description)
         {
             own._names,
             own._chains,
             own._seed,
+            own._runs,
+            own._siteNodes,
             own._jobs,
             own._programs,
             own._previous,
@@ -89,6 +105,11 @@ internal sealed class DrillCommand
                 ?? throw Usage($"there is no procedure '{name}'; 'drill all --list' shows them")
             )
             .ToList();
+        if (links.Count > 1 && links.Find(link => link.HasOwnSites) is { } apart)
+        {
+            throw Usage($"'{apart.Name}' can't be part of a chain");
+        }
+
         return links.Skip(1).FirstOrDefault(link => link.StartsOnPreviousRelease) is { } late
             ? throw Usage($"'{late.Name}' can only be the first procedure of a chain")
             : links;
@@ -133,7 +154,10 @@ internal sealed class DrillCommand
         [
             .. (parsed.GetValue(_names) ?? [])
                 .SelectMany(name => name == "all" ? Procedure.All.Select(procedure => procedure.Name) : [name])
-                .Select(name => (Parse(name), seed)),
+                .SelectMany(
+                    _ => Enumerable.Range(seed, Math.Max(1, parsed.GetValue(_runs))),
+                    (name, own) => (Parse(name), own)
+                ),
             .. Enumerable.Range(seed, Math.Max(0, parsed.GetValue(_chains))).Select(own => (Procedure.Chain(own), own)),
         ];
         if (drills.Count == 0 || parsed.GetValue(_jobs) < 1)
@@ -191,6 +215,7 @@ internal sealed class DrillCommand
         var began = Stopwatch.GetTimestamp();
         using var inner = Sandbox.Start([
             .. (string[])["drill", name, _inside.Name, _seed.Name, number, _folder.Name, folder.FullName],
+            .. (string[])[_siteNodes.Name, $"{parsed.GetValue(_siteNodes)}"],
             .. new[] { _programs, _previous, _manual }.SelectMany(option =>
                 parsed.GetValue(option) is { } value ? (string[])[option.Name, value] : []
             ),
@@ -222,17 +247,20 @@ internal sealed class DrillCommand
             ? await Sandbox.InstallAsync(Release.In(TreeOf(parsed.GetValue(_previous))), "previous")
             : current;
         var folder = parsed.GetRequiredValue(_folder)!;
-        using var drill = new Drill(folder, TreeOf(parsed.GetValue(_manual)), parsed.GetValue(_seed), current, first);
+        using var drill = new Drill(folder, TreeOf(parsed.GetValue(_manual)), parsed.GetValue(_seed), current, first)
+        {
+            SiteNodes = parsed.GetValue(_siteNodes),
+        };
         var stage = "creating the cluster";
         try
         {
-            await Founding.RunAsync(drill);
+            await (chain[0].HasOwnSites ? Task.CompletedTask : Founding.RunAsync(drill));
             foreach (var procedure in chain)
             {
                 stage = procedure.Name;
                 await drill.FollowAsync(procedure);
                 stage = $"the checks after {procedure.Name}";
-                await CommonChecks.RunAsync(drill);
+                await (procedure.HasOwnSites ? Task.CompletedTask : CommonChecks.RunAsync(drill));
             }
 
             drill.Note("==== passed");

@@ -83,7 +83,7 @@ internal static class NewCluster
         await drill.MembersAsync();
     }
 
-    private static ShellCommand Filled(Drill drill, ShellCommand printed)
+    public static ShellCommand Filled(Drill drill, ShellCommand printed)
     {
         _ = drill.Page(Starting).Says("Replace the words in capitals");
         (string Word, string Path)[] files =

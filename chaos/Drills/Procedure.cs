@@ -1,3 +1,5 @@
+using RaftCluster.Chaos.Regions;
+
 namespace RaftCluster.Chaos.Drills;
 
 /// <summary>
@@ -16,7 +18,16 @@ internal sealed record Procedure(string Name, string[] Sections, Func<Drill, Tas
 
     /// <summary>The pages whose commands must all be drilled, or say why they are not.</summary>
     public static IReadOnlyList<string> Pages { get; } =
-    ["members.md", "autopilot.md", "upgrade.md", "leaderless-repair.md", "backup.md", "archive.md", "damage.md"];
+    [
+        "members.md",
+        "autopilot.md",
+        "upgrade.md",
+        "leaderless-repair.md",
+        "backup.md",
+        "archive.md",
+        "damage.md",
+        "site-recovery.md",
+    ];
 
     public static IReadOnlyList<Procedure> All { get; } =
     [
@@ -29,15 +40,22 @@ internal sealed record Procedure(string Name, string[] Sections, Func<Drill, Tas
         .. ArchiveProcedures.All,
         .. RecoveryProcedures.All,
         .. DamageProcedures.All,
+        .. Outage.All,
+        .. FailoverProcedures.All,
+        .. SiteProcedures.All,
+        .. TableProcedures.All,
     ];
 
     /// <summary>Whether its cluster is created by the previous release. Such a procedure can only begin a chain.</summary>
     public bool StartsOnPreviousRelease { get; init; }
 
+    /// <summary>Whether it creates and checks a <see cref="World"/> instead. Such a procedure is in no chain.</summary>
+    public bool HasOwnSites { get; init; }
+
     /// <summary>Draws different procedures, which are to run on one cluster.</summary>
     public static List<Procedure> Chain(int seed)
     {
-        var shuffled = All.ToArray();
+        var shuffled = All.Where(each => !each.HasOwnSites).ToArray();
         new Random(seed).Shuffle(shuffled);
         return [.. shuffled.Where((each, at) => at == 0 || !each.StartsOnPreviousRelease).Take(ChainLength)];
     }

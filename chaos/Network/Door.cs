@@ -21,6 +21,9 @@ internal sealed class Door(int port, Direction there, Direction back) : IDisposa
     /// <summary>Its own port, also while it is closed.</summary>
     public int Port { get; } = FreePorts.Find(1)[0];
 
+    /// <summary>The address that it leads to.</summary>
+    public IPAddress Address { get; init; } = IPAddress.Loopback;
+
     /// <summary>Starts accepting connections.</summary>
     public void Open()
     {
@@ -85,7 +88,7 @@ internal sealed class Door(int port, Direction there, Direction back) : IDisposa
 
     private async Task CarryAsync(Socket caller)
     {
-        using var passage = new Passage(caller, port, there, back);
+        using var passage = new Passage(caller, new IPEndPoint(Address, port), there, back);
         _passages.TryAdd(passage, true);
         try
         {

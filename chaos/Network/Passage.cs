@@ -9,10 +9,10 @@ namespace RaftCluster.Chaos.Network;
 /// One proxied connection. Each side's data reaches the other in order, subject to the network conditions.
 /// </summary>
 /// <param name="caller">The side that opened it.</param>
-/// <param name="port">Where the other side listens, on loopback.</param>
+/// <param name="target">Where the other side listens.</param>
 /// <param name="there">The path from the caller.</param>
 /// <param name="back">The path to the caller.</param>
-internal sealed class Passage(Socket caller, int port, Direction there, Direction back) : IDisposable
+internal sealed class Passage(Socket caller, IPEndPoint target, Direction there, Direction back) : IDisposable
 {
     private const int ChunkBytes = 64 << 10;
     private const int MostChunks = 32;
@@ -78,7 +78,7 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
             // Nothing is opened over a cut path, in whichever direction.
             await there.OpenAsync(_end.Token);
             await back.OpenAsync(_end.Token);
-            await called.ConnectAsync(new IPEndPoint(IPAddress.Loopback, port), _end.Token);
+            await called.ConnectAsync(target, _end.Token);
             await Task.WhenAll(CarryAsync(caller, called, there, back), CarryAsync(called, caller, back, there));
         }
         catch (Exception over) when (over is SocketException or OperationCanceledException or ObjectDisposedException)

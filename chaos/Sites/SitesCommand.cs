@@ -1,5 +1,7 @@
 using System.CommandLine;
 using RaftCluster.Chaos.Checks;
+using RaftCluster.Chaos.Drills;
+using RaftCluster.Chaos.Regions;
 using RaftCluster.Chaos.Runs;
 using Spectre.Console;
 
@@ -50,6 +52,13 @@ internal static class SitesCommand
         );
         command.Add(clusters);
         command.Add(cycles);
+        command.Add(
+            DrillCommand.Create(
+                "outages",
+                "Loses one of three regions behind HAProxy, and follows the manual.",
+                Outage.Death
+            )
+        );
         return command;
     }
 
