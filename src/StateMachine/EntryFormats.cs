@@ -118,6 +118,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers reject the writes of a site that has failed over to another.</summary>
     public const byte OfFailovers = 8;
 
+    /// <summary>The oldest format in which a site stores how well it can serve, for the other sites.</summary>
+    public const byte OfStandings = 10;
+
     /// <summary>The oldest format that has <see cref="SiteAttempt"/>, and the outcomes of other sites.</summary>
     public const byte OfReceipts = 9;
 

@@ -41,6 +41,7 @@ public readonly struct Writable
     public bool ShownValues => _version >= EntryFormats.OfShownValues;
     public bool SortedBuilds => _version >= EntryFormats.OfSortedBuilds;
     public bool SpareOrigin => _version >= EntryFormats.OfSpareOrigin;
+    public bool Standings => _version >= EntryFormats.OfStandings;
     public bool SubscriptionInfo => _version >= EntryFormats.OfSubscriptionInfo;
 
     public static Writable At(int stateVersion) => new(stateVersion);

@@ -419,6 +419,7 @@ public sealed class SiteFailoverTests
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await ShareAsync(Newest, eu, us);
+        await ServingSiteTests.ConfirmAllAsync(eu, us);
         await SeparateAsync(eu, us);
         await UntilAsync(async () => (await eu.GetAsync(Fit)).Status == 200);
         await us.SetAsync("a", "{}");

@@ -73,7 +73,7 @@ internal sealed class ForcedTakeover(NodeServices node, SiteService service)
         [
             .. from site in before.Sites.Intersect(requested.Sites)
             where formerHomes.Count > 0 && site != self && !formerHomes.Contains(site)
-            where SiteRow.Read(rows, site) is not null && failovers.Of(site) is not { IsForced: true, IsStandby: true }
+            where SiteRow.Read(rows, site) is not null && failovers.Counts(site)
             select site,
         ];
     }

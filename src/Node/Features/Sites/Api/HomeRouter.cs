@@ -203,7 +203,8 @@ internal static class HomeRouter
     )
     {
         var failovers = KnownFailovers.Read(rows);
-        var command = definition.Sites.FirstOrDefault(site => failovers.HasTakenOver(home, site)) is { } standby
+        var standby = definition.Sites.Where(failovers.Counts).FirstOrDefault(one => failovers.HasTakenOver(home, one));
+        var command = standby is not null
             ? $"site failover {standby} --force --yes"
             : $"table home {route.Table} {HomeDefinition.SiteOf(definition.Homes, [])} --force";
         var why =

@@ -95,10 +95,14 @@ internal sealed class SiteWaits(NodeServices node, SiteSessions sessions, TableO
             return request.IsStillAuthorized ? null : Authenticator.NoLongerAuthorized;
         }
 
+        var why = sessions.Progress.Counts(site)
+            ? "have not arrived here in time"
+            : "are missing here, and stay so while that site is down after its forced failover";
         return new Problem(
             ProblemCode.NotCaughtUp,
-            $"the writes that this session has seen at the site {site} have not arrived here in time; nothing was "
-                + "done. To continue without them, read with the consistency local, or start a new session"
+            $"the writes that this session has seen at the site {site} {why}; nothing was done. To continue without "
+                + "them, start a new session: discard the session token, and send the request without Raft-Session. "
+                + "Reads with the consistency local never wait"
         )
         {
             Retryable = true,

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// A row's home is the one site that may write it. This class runs on the leader, and has two jobs. It blocks the
 /// writes to this site's own rows while other sites may have newer versions, as after a restore. And if a home's site
 /// has left the table, it lets the table's owner (the first of its sites) take over that vacant home. Unblocking and
-/// taking over both wait until this site has caught up with all other sites of the table.
+/// taking over both wait until this site has caught up with all other sites of the table, except lost ones.
 /// <para>
 /// Example: site A is the home of a row, and is restored from a backup. Its last write of the row now exists only at B.
 /// So A rejects writes of its rows until that write has come back. The block is <c>IsHeld</c> in the table's sharing
@@ -26,11 +26,8 @@ namespace RaftCluster.Node.Features.Sites;
 /// </code>
 /// Other classes make a table Vacant when a site leaves, Blocked when it first arrives here, and lift a block by force.
 /// </remarks>
-/// <param name="caughtUpHead">
-/// Returns another site's state (the head of its response) as of the last time that all its changes had arrived here;
-/// null if they never have.
-/// </param>
-internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caughtUpHead)
+/// <param name="linkOf">The state of the link to a site; null for none.</param>
+internal sealed class HomeManager(LocalSite local, Func<string, LinkState?> linkOf)
 {
     private enum State
     {
@@ -156,12 +153,14 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     {
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows)?.Name;
+        var failovers = KnownFailovers.Read(rows);
         var definitions = new List<TableDefinition>();
-        foreach (var site in table.Definition.Sites.Where(site => site != self))
+        var others = table.Definition.Sites.Where(site => site != self);
+        foreach (var site in others.Where(site => failovers.Counts(site) || MayRespond(rows, site)))
         {
             // A head advertises the definitions of the tables that its site shares with this one. Being caught up with
             // that site covers this table only if the table's initial copy from there is complete (HasCopyOf).
-            var advertised = caughtUpHead(site)?.Tables.FirstOrDefault(remote => remote.Name == table.Name);
+            var advertised = linkOf(site)?.CaughtUpHead?.Tables.FirstOrDefault(remote => remote.Name == table.Name);
             if (advertised is null || SiteRow.Read(rows, site)?.HasCopyOf(table) != true)
             {
                 return null;
@@ -172,6 +171,14 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
 
         return self is null ? null : (self, definitions);
     }
+
+    /// <summary>
+    /// A site that was forced out and has returned may have the only copy of this site's lost writes. A link that is
+    /// stalled here, as after a restore, does not show that the site is still away.
+    /// </summary>
+    private bool MayRespond(IRowReader rows, string name) =>
+        SiteRow.Read(rows, name) is { } site
+        && (linkOf(name) is not { Fault.Reason: not LinkReason.Here } link || !link.IsSilent(site, local.Time));
 
     private static List<Table> FindTablesWithHomes(LocalSite local)
     {

@@ -59,6 +59,12 @@ internal sealed record KnownFailovers(
     public SiteFailover? Of(string site) =>
         All.FirstOrDefault(one => one.Site == site && one.Phase != FailoverPhase.Ended);
 
+    /// <summary>
+    /// Whether clients wait for a site. The operator has given up on one that was forced out, until its failback. Its
+    /// writes may still arrive, so whatever erases data must wait for it anyway.
+    /// </summary>
+    public bool Counts(string site) => Of(site) is not { IsForced: true, IsStandby: true };
+
     /// <summary>The failovers between two sites of a table that have not ended, newest first.</summary>
     public IEnumerable<SiteFailover> Among(TableDefinition table) =>
         All.Where(one =>

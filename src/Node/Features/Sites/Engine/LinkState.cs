@@ -13,6 +13,11 @@ namespace RaftCluster.Node.Features.Sites;
 /// </param>
 internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
 {
+    /// <summary>
+    /// A site still counts as reachable for this long, so that one broken connection changes nothing.
+    /// </summary>
+    private static readonly TimeSpan _maxSilence = TimeSpan.FromSeconds(10);
+
     /// <summary>When the site last responded; null for never.</summary>
     public long? LastResponseAt { get; init; }
 
@@ -40,6 +45,9 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     /// Whether this site lacks too much of the other to serve clients; null until a page has shown it.
     /// </summary>
     public bool? IsFarBehind { get; init; }
+
+    /// <summary>How well the site can serve clients, as it last reported.</summary>
+    public SiteStanding Standing { get; init; }
 
     /// <summary>How many attempts have failed since the link started.</summary>
     public long Failures { get; init; }
@@ -102,4 +110,11 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     /// </summary>
     public bool HasFailed(SiteRow site) =>
         Fault is { Reason: not LinkReason.Starting } && (LastResponseAt is not null || Failures >= site.Urls.Length);
+
+    /// <summary>Whether the site counts as unreachable.</summary>
+    /// <remarks>After a start, a failure may take a timeout at each of the site's addresses.</remarks>
+    public bool IsSilent(SiteRow site, TimeProvider time) =>
+        LastResponseAt is { } respondedAt
+            ? HasFailed(site) && time.GetElapsedTime(respondedAt) > _maxSilence
+            : HasFailed(site) || time.GetElapsedTime(StartedAt) > _maxSilence;
 }

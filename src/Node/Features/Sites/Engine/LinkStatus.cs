@@ -9,7 +9,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
     private const int ClockOffsetSamples = 4;
 
     // A site is far behind from the first lag on, until it is below the second. The gap keeps a load balancer steady.
-    private static readonly TimeSpan _farLag = TimeSpan.FromSeconds(5);
+    public static readonly TimeSpan FarLag = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _nearLag = TimeSpan.FromSeconds(1);
 
     /// <summary>How far the other site's clock was ahead of this site's, in each of the last few responses.</summary>
@@ -73,7 +73,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
             var caughtUpAt = _knowsLag ? State.CaughtUpAt : _storedAt ?? State.CaughtUpAt;
             State = State with { IsFarBehind = true, CaughtUpAt = caughtUpAt };
         }
-        else if (head.FirstTime is { } first && AgeOf(first, head) is var age && age > _farLag)
+        else if (head.FirstTime is { } first && AgeOf(first, head) is var age && age > FarLag)
         {
             State = State with
             {
@@ -109,6 +109,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
             // The revision of this site up to which the other site has applied the changes.
             Confirmed = head.Confirmed,
             AdvertisedTables = head.Tables,
+            Standing = head.Standing,
             // Time is the time of the other site's log, and Clock its wall clock. The log's time never runs backwards,
             // so it stays ahead after a fast clock was corrected.
             HistoryAhead = TimeSpan.FromMicroseconds(head.Time - head.Clock),
@@ -155,7 +156,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
         {
             Behind = revisionsBehind,
             IsFarBehind =
-                lag > _farLag ? true
+                lag > FarLag ? true
                 : lag < _nearLag ? false
                 : State.IsFarBehind,
             CaughtUpAt = caughtUpAt,

@@ -75,6 +75,10 @@ internal sealed record PageHead(
     /// <summary>The failovers that it knows of (<see cref="KnownFailovers"/>); null for none.</summary>
     public ImmutableArray<SiteFailover>? Failovers { get; init; }
 
+    /// <summary>How well it can serve clients. A site below state version 10 always appears to be current.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public SiteStanding Standing { get; init; }
+
     /// <summary>
     /// The text of its offer (<see cref="HandoverOffers"/>); null or empty for none. With <see cref="Gone"/>, null says
     /// that it is unchanged.

@@ -7,70 +7,154 @@ namespace RaftCluster.Node.Features.Sites;
 /// Judges on the leader whether clients of shared tables should come to this site. A site that can't be reached counts
 /// against it only if writes wait for that site. The same goes for a standby: the site that is left must serve.
 /// </summary>
+/// <remarks>
+/// A site that is catching up sends its clients away only if another site has a better <see cref="SiteStanding"/>. So
+/// when a partition heals and all sites lag, all keep serving, until one of them has caught up.
+/// </remarks>
 internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> linkOf)
 {
-    /// <summary>
-    /// A site still counts as reachable for this long, so that one broken connection changes nothing.
-    /// </summary>
-    private static readonly TimeSpan _maxSilence = TimeSpan.FromSeconds(10);
+    private const long NotServing = -1;
+
+    /// <summary>A link usually has its first page by then, so that an election stores no standing.</summary>
+    private static readonly TimeSpan _startOfLink = TimeSpan.FromSeconds(1);
+
+    /// <summary>A link retries within a second, so a site that fails for longer has probably stopped serving.</summary>
+    private static readonly TimeSpan _maxFailure = TimeSpan.FromSeconds(2);
+
+    private readonly SharedRevision _sharedRevision = new(local.Store);
+
+    /// <summary>The term of the last verdict, if that was fit.</summary>
+    private long _servingInTerm = NotServing;
 
     /// <returns>Null if the site is fit.</returns>
-    public string? WhyUnfit(IRowReader rows)
-    {
-        var failovers = KnownFailovers.Read(rows);
-        if (failovers.StandbyOf is { } active)
-        {
-            return $"this site is a standby, and {active} has taken over";
-        }
+    public string? WhyUnfit(IRowReader rows) => Judge(rows).WhyUnfit;
 
-        return SiteRow
+    /// <summary>Stores a change of this site's standing, for the other sites. It runs at each poll.</summary>
+    public Task PublishAsync(CancellationToken stop)
+    {
+        using var rows = local.Store.Read();
+        var standing = Judge(rows).Standing;
+        var isDue =
+            standing != StandingRow.Read(rows)
+            && Writable.At(local.Consensus.StateVersion).Standings
+            && SiteRow
                 .ReadAll(rows)
-                .Others.Select(site => WhyBehind(site, failovers.Of(site.Name)?.IsStandby == true))
-                .FirstOrDefault(static why => why is not null)
-            ?? WhyBlocked(rows);
+                .Others.All(site => local.Time.GetElapsedTime(LinkTo(site).StartedAt) >= _startOfLink);
+        return isDue ? local.ProposeAsync(StandingRow.ToWrite(standing), stop) : Task.CompletedTask;
     }
 
-    private string? WhyBlocked(IRowReader rows) =>
+    private (SiteStanding Standing, string? WhyUnfit) Judge(IRowReader rows)
+    {
+        var failovers = KnownFailovers.Read(rows);
+        var sites = SiteRow.ReadAll(rows).Others;
+        var serving = sites.Where(site => failovers.Of(site.Name)?.IsStandby != true).ToList();
+        var obstacles = sites
+            .Select(FindSuspension)
+            .Concat(serving.Select(FindLag))
+            .Append(FindBlockedHomes(rows))
+            .OfType<Obstacle>()
+            .ToList();
+        var standing = obstacles.Select(static one => one.Standing).DefaultIfEmpty().Max();
+
+        var term = local.Consensus.LedTerm;
+        var isServing = Volatile.Read(ref _servingInTerm) == term;
+        var why = failovers.StandbyOf is { } active
+            ? $"this site is a standby, and {active} has taken over"
+            : obstacles.Find(static one => one.Standing == SiteStanding.Blocked)?.Why;
+        if (why is null && obstacles.Count > 0 && serving.Exists(site => IsBetter(rows, site, standing, isServing)))
+        {
+            why = obstacles.First(one => one.Standing == standing).Why;
+        }
+
+        Volatile.Write(ref _servingInTerm, why is null ? term : NotServing);
+        return (standing, why);
+    }
+
+    /// <summary>Whether clients are better off at another site.</summary>
+    /// <remarks>
+    /// Two sites learn of their lag at the same moment, before either has reported it. So a site that is serving also
+    /// checks whether the other one lacks its own old writes. One that has just started waits for the report.
+    /// </remarks>
+    private bool IsBetter(IRowReader rows, SiteRow site, SiteStanding own, bool isServing)
+    {
+        var link = LinkTo(site);
+        if (
+            link is not { LastResponseAt: { } respondedAt, Confirmed: { } confirmed, AdvertisedTables.IsEmpty: false }
+            || link.Standing >= own
+        )
+        {
+            return false;
+        }
+
+        if (own == SiteStanding.Copying)
+        {
+            return !link.IsSilent(site, local.Time);
+        }
+
+        // The confirmation is as old as the response that brought it.
+        var silence = local.Time.GetElapsedTime(respondedAt);
+        var isFailing = link.HasFailed(site) && silence > _maxFailure;
+        return !isFailing && !(isServing && AgeOfUnconfirmed(rows, site, confirmed) - silence > LinkStatus.FarLag);
+    }
+
+    private TimeSpan AgeOfUnconfirmed(IRowReader rows, SiteRow site, long confirmed)
+    {
+        // A backlog also has the writes to other tables.
+        if (confirmed >= _sharedRevision.UpTo(rows.Position.Revision))
+        {
+            return TimeSpan.Zero;
+        }
+
+        var tables = SitePageBuilder
+            .SharedTables(rows, local.Definitions)
+            .Where(table => table.Definition.Sites.Contains(site.Name));
+        return SiteBacklog.Of(rows, [.. tables], confirmed, Math.Max(local.Now, rows.Position.Time)).Age;
+    }
+
+    private LinkState LinkTo(SiteRow site) => linkOf(site.Name) ?? LinkState.NotContacted(local.Time);
+
+    private static Obstacle? FindSuspension(SiteRow site) =>
+        site.IsSuspended
+            ? new(SiteStanding.Blocked, $"this site was restored, and its link to {site.Name} is suspended")
+            : null;
+
+    private Obstacle? FindBlockedHomes(IRowReader rows) =>
         local.Store.HasHomes
         && OwnSite.Read(rows)?.Name is { } self
         && SitePageBuilder
             .SharedTables(rows, local.Definitions)
             .Any(table => table.Definition.Sharing.IsHeld && table.Definition.Homes.Any(home => home.Site == self))
-            ? "this site can't write the rows for which it is the home site until it has caught up with all other "
-                + "sites"
+            ? new(
+                SiteStanding.Blocked,
+                "this site can't write the rows for which it is the home site until it has caught up with all other "
+                    + "sites"
+            )
             : null;
 
-    private string? WhyBehind(SiteRow site, bool isStandby)
+    private Obstacle? FindLag(SiteRow site)
     {
-        if (site.IsSuspended)
-        {
-            return $"this site was restored, and its link to {site.Name} is suspended";
-        }
-
-        if (isStandby)
+        var link = LinkTo(site);
+        if (link.IsSilent(site, local.Time))
         {
             return null;
         }
 
-        var link = linkOf(site.Name) ?? LinkState.NotContacted(local.Time);
-        if (link.LastResponseAt is not { } respondedAt)
+        if (link.LastResponseAt is null)
         {
-            // A silent site costs a timeout at each of its addresses.
-            return link.HasFailed(site) || local.Time.GetElapsedTime(link.StartedAt) > _maxSilence
-                ? null
-                : $"{site.Name} has not responded yet";
+            return new(SiteStanding.Blocked, $"{site.Name} has not responded yet");
         }
 
-        var isGone = link.HasFailed(site) && local.Time.GetElapsedTime(respondedAt) > _maxSilence;
         var isFarBehind = link.IsFarBehind ?? !link.HasFailed(site);
-        if (isGone || !isFarBehind || link.AdvertisedTables.IsEmpty)
+        if (!isFarBehind || link.AdvertisedTables.IsEmpty)
         {
             return null;
         }
 
         // Anybody may read this, so it names no table.
         return link.Copying is null
-            ? $"this site is {(long)link.Lag(local.Time).TotalSeconds} s behind {site.Name}"
-            : $"this site is still copying tables from {site.Name}";
+            ? new(SiteStanding.Lagging, $"this site is {(long)link.Lag(local.Time).TotalSeconds} s behind {site.Name}")
+            : new(SiteStanding.Copying, $"this site is still copying tables from {site.Name}");
     }
+
+    private sealed record Obstacle(SiteStanding Standing, string Why);
 }

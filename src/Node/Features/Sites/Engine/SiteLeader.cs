@@ -16,6 +16,7 @@ internal sealed class SiteLeader(
     SpareOrigin origin,
     SiteLinks links,
     FailoverDriver failovers,
+    SiteFitness fitness,
     SiteWarnings warnings,
     TimeSpan backlogLimit,
     ILogger log,
@@ -35,7 +36,7 @@ internal sealed class SiteLeader(
     /// <summary>The poll interval while writes wait for the other sites after a start.</summary>
     private static readonly TimeSpan _startPollInterval = TimeSpan.FromMilliseconds(25);
 
-    private readonly HomeManager _homes = new(local, links.CaughtUpHeadOf);
+    private readonly HomeManager _homes = new(local, links.StateOf);
     private readonly SemaphoreSlim _wake = new(0);
 
     private TimeSpan TombstoneSweepInterval =>
@@ -107,6 +108,7 @@ internal sealed class SiteLeader(
         await origin.ShowChoiceAsync(leadershipEnded);
         warnings.LogNew();
         await failovers.AdvanceAsync(leadershipEnded);
+        await fitness.PublishAsync(leadershipEnded);
     }
 
     private async Task ReconcileLinksAsync(LocalSite leading, CancellationToken leadershipEnded)

@@ -165,6 +165,7 @@ internal sealed partial class SitePageBuilder
             Round = pulled.Round,
             Compared = pulled.Compared,
             Failovers = KnownFailovers.Read(_rows).All is { IsEmpty: false } failovers ? failovers : null,
+            Standing = StandingRow.Read(_rows),
             // How far this site has the changes of third sites, which its pages pass on.
             Relayed = SiteProgress.RelayedTo(pulled.Name, _rows, _tables.Values),
             // These two tell the requester why a table is missing from Tables.

@@ -29,6 +29,7 @@ internal sealed class SiteProgress
 {
     /// <summary>This site's name; null while it has failed over, and so owns no table.</summary>
     private readonly string? _nameAsOwner;
+    private readonly KnownFailovers _failovers;
     private readonly Link[] _links;
     private readonly Dictionary<string, Table> _sharedTables;
 
@@ -39,8 +40,9 @@ internal sealed class SiteProgress
     {
         Revision = rows.Position.Revision;
         var (own, others) = SiteRow.ReadAll(rows);
-        _nameAsOwner = own is not null && KnownFailovers.Read(rows).Of(own.Name) is null ? own.Name : null;
-        _links = [.. others.Select(static site => new Link(site))];
+        _failovers = KnownFailovers.Read(rows);
+        _nameAsOwner = own is not null && _failovers.Of(own.Name) is null ? own.Name : null;
+        _links = [.. others.Select(site => new Link(site, _failovers))];
         _sharedTables = SitePageBuilder
             .SharedTables(rows, definitions)
             .ToDictionary(static table => table.Name, StringComparer.Ordinal);
@@ -78,13 +80,14 @@ internal sealed class SiteProgress
         }
 
         var relayed = ImmutableArray.CreateBuilder<SitePosition>();
+        var failovers = KnownFailovers.Read(rows);
         var thirdSites = SiteRow.ReadAll(rows).Others.Where(site => site.Name != requester && site.Id != 0);
         foreach (var third in thirdSites)
         {
             var tablesOfAllThree = tables.Where(table => table.Definition.Sites.Contains(third.Name)).ToList();
             if (tablesOfAllThree.Count > 0)
             {
-                relayed.Add(PositionToRelay(third, tablesOfAllThree));
+                relayed.Add(PositionToRelay(new Link(third, failovers), tablesOfAllThree));
             }
         }
 
@@ -95,6 +98,9 @@ internal sealed class SiteProgress
 
     public bool IsShared(string table) => _sharedTables.ContainsKey(table);
 
+    /// <inheritdoc cref="KnownFailovers.Counts"/>
+    public bool Counts(string site) => _failovers.Counts(site);
+
     /// <summary>A site's name; null if no link brings its changes, as after it was removed.</summary>
     public string? NameOf(ulong firstId) => _namesByFirstId.GetValueOrDefault(firstId) ?? NameOfNewLink(firstId);
 
@@ -103,7 +109,7 @@ internal sealed class SiteProgress
     /// <param name="table">
     /// The table of the request. Sites that it does not list are checked too, because one of them may have just been
     /// added to it, or have created a table of that name. The table's owner (the first of its sites) skips them,
-    /// because it adds the sites itself.
+    /// because it adds the sites itself. All sites skip one that was forced out.
     /// </param>
     /// <param name="isListCurrent">Whether the owner has confirmed the table's sites.</param>
     public string? FindMissing(ImmutableArray<SitePosition> seen, string table, bool isListCurrent = false)
@@ -119,7 +125,10 @@ internal sealed class SiteProgress
             var isHere =
                 shared is null || shared.Definition.Sites.Contains(name)
                     ? HasArrived(position, shared)
-                    : isListCurrent || shared.Definition.Sites[0] == _nameAsOwner || HasArrived(position, table: null);
+                    : isListCurrent
+                        || !Counts(name)
+                        || shared.Definition.Sites[0] == _nameAsOwner
+                        || HasArrived(position, table: null);
             if (!isHere)
             {
                 return name;
@@ -130,9 +139,10 @@ internal sealed class SiteProgress
     }
 
     /// <summary>How far this site has a third site's changes of the given tables.</summary>
-    private static SitePosition PositionToRelay(SiteRow third, List<Table> tables)
+    private static SitePosition PositionToRelay(Link link, List<Table> tables)
     {
-        if (!tables.TrueForAll(new Link(third).Follows))
+        var third = link.Site;
+        if (!tables.TrueForAll(link.Follows))
         {
             // The link skips the changes of some table, so its position promises nothing.
             return new SitePosition(third.FirstId, third.Id, Revision: 0, Time: 0);
@@ -172,8 +182,9 @@ internal sealed class SiteProgress
     }
 
     /// <summary>What the row about another site says of the link to it.</summary>
-    private sealed class Link(SiteRow site)
+    private sealed class Link(SiteRow site, KnownFailovers failovers)
     {
+        private readonly bool _isLost = !failovers.Counts(site.Name) && !site.Copied.IsEmpty;
         private readonly HashSet<ulong> _copiedBases = [.. site.Copied.Select(static copy => copy.LocalBase)];
 
         public SiteRow Site { get; } = site;
@@ -186,6 +197,12 @@ internal sealed class SiteProgress
         /// Whether the link applies a table's changes, which it does once the initial copy is complete. <c>Base</c> and
         /// <c>LocalBase</c> identify the table for as long as it stays shared.
         /// </summary>
-        public bool Follows(Table table) => _copiedBases.Contains(table.Definition.Sharing.Base);
+        /// <remarks>
+        /// A lost site brings no copy of a table that was shared after its position was stored. But up to that position
+        /// it had no such table either.
+        /// </remarks>
+        public bool Follows(Table table) =>
+            _copiedBases.Contains(table.Definition.Sharing.Base)
+            || (_isLost && table.Definition.Sharing.Since >= Site.Revision);
     }
 }

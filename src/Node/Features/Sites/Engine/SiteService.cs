@@ -23,6 +23,7 @@ internal sealed class SiteService : IAsyncDisposable
     private readonly SpareOrigin _origin;
     private readonly SiteLinks _links;
     private readonly FailoverDriver _failovers;
+    private readonly SiteFitness _fitness;
     private readonly SiteLeader _leader;
     private readonly Task _run;
 
@@ -47,12 +48,14 @@ internal sealed class SiteService : IAsyncDisposable
         };
         _identity = new SiteIdentity(local, options);
         _failovers = new FailoverDriver(_local, LinkOf, log);
+        _fitness = new SiteFitness(_local, LinkOf);
         _leader = new SiteLeader(
             _local,
             _identity,
             _origin,
             _links,
             _failovers,
+            _fitness,
             Warnings,
             BacklogLimit,
             log,
@@ -166,7 +169,7 @@ internal sealed class SiteService : IAsyncDisposable
     public LinkState? LinkOf(string site) => _links.StateOf(site);
 
     /// <summary>Why clients should avoid this site; null if it is fit. Only the leader knows.</summary>
-    public string? WhyUnfit(IRowReader rows) => new SiteFitness(_local, LinkOf).WhyUnfit(rows);
+    public string? WhyUnfit(IRowReader rows) => _fitness.WhyUnfit(rows);
 
     public List<FailoverStatus> GetFailovers(IRowReader rows) => _failovers.GetStatuses(rows);
 

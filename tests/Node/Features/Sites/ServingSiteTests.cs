@@ -1,0 +1,277 @@
+using RaftCluster.Node.Features.Sites;
+using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Http;
+using static RaftCluster.Tests.Node.Features.Sites.SiteFailoverTests;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Features.Sites;
+
+/// <summary>Neither lag nor a site that was forced out leaves a load balancer without a region.</summary>
+public sealed class ServingSiteTests
+{
+    private const string Fit = "/readyz?sites=true&exclude=store";
+    private const string Two = """{"sites":["eu","us"]}""";
+    private const string Three = """{"sites":["eu","us","ap"]}""";
+    private const string Homes =
+        """{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu","us":"us","ap":"ap"}}""";
+
+    [Theory, Long]
+    [InlineData(10)]
+    [InlineData(9)]
+    public async Task Both_sites_serve_while_they_catch_up_after_a_partition(int version)
+    {
+        await using var eu = await StartAsync("eu", options => options with { StateVersion = version });
+        await using var us = await StartAsync("us", options => options with { StateVersion = version });
+        await ShareAsync(Two, eu, us);
+        await SeparateAsync(eu, us);
+        await WriteBacklogAsync(eu, us);
+        await PassAsync(eu, us);
+
+        await using var toUs = await LagAsync(eu, us);
+        Assert.Equal(200, (await eu.GetAsync(Fit)).Status);
+        await using var toEu = await LagAsync(us, eu);
+
+        Assert.Equal((200, 200), ((await eu.GetAsync(Fit)).Status, (await us.GetAsync(Fit)).Status));
+        await (version < 10 ? Task.CompletedTask : ReportAsync(SiteStanding.Lagging, eu, us));
+        Assert.Equal(version >= 10, eu.RowsOf(SystemTables.Sites).Exists(IsStanding));
+    }
+
+    [Fact, Long]
+    public async Task New_leaders_serve_during_a_catch_up_until_one_site_is_current()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await SeparateAsync(eu, us);
+        await WriteBacklogAsync(eu, us);
+        await using var toUs = await LagAsync(eu, us);
+        await using var toEu = await LagAsync(us, eu);
+        await ReportAsync(SiteStanding.Lagging, eu, us);
+
+        eu.Consensus.Lead();
+        us.Consensus.Lead();
+
+        await PassAsync(eu, us);
+        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu));
+        await FailsAsync(eu, "s behind us");
+        await PassAsync(us);
+        await CutAsync(eu, us);
+        await PassAsync(eu);
+    }
+
+    [Fact, Long]
+    public async Task Three_sites_serve_while_each_lags_behind_the_next()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareAsync(Three, eu, us, ap);
+        await SeparateAsync(eu, us);
+        await SeparateAsync(eu, ap);
+        await SeparateAsync(us, ap);
+        await WriteBacklogAsync(eu, us, ap);
+        await using var toUs = await LagAsync(eu, us);
+        await using var toAp = await LagAsync(us, ap);
+        await using var toEu = await LagAsync(ap, eu);
+
+        // Each site's writes are now confirmed by the one behind which it lags.
+        foreach (var (site, source) in new[] { (us, eu), (ap, us), (eu, ap) })
+        {
+            await site.WriteAsync("PUT", $"/v1/sites/{OwnOf(source).Name}", UrlsOf(source));
+            await ConfirmAllAsync(source, site);
+        }
+
+        await ReportAsync(SiteStanding.Lagging, eu, us, ap);
+        await PassAsync(eu, us, ap);
+    }
+
+    [Fact, Long]
+    public async Task Site_that_lags_serves_while_the_other_one_is_blocked()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"us"}}""", eu, us);
+        await eu.WriteAsync("PUT", "/v1/tables/free", Two);
+        await us.HasTableAsync("free");
+        await us.WriteAsync("PUT", "/v1/tables/free/rows/first", "{}");
+        await eu.WhenResponseAsync("the row is here", "/v1/tables/free/rows/first", static row => row.Status == 200);
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(eu));
+        await SaysAsync(eu, us, "rejects the request");
+        await WriteBacklogAsync("/v1/tables/free", us);
+        await ConfirmAllAsync(eu, us);
+        await ReportAsync(SiteStanding.Blocked, us);
+
+        await using var toUs = await LagAsync(eu, us);
+
+        await PassAsync(eu);
+        await RunAsync(us, "table home t us --force");
+        await FailsAsync(eu, "s behind us");
+    }
+
+    [Fact, Long]
+    public async Task New_table_waits_for_a_lost_site_only_until_it_is_forced_out()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using (var ap = await StartAsync("ap"))
+        {
+            await ShareAsync(Homes, eu, us, ap);
+        }
+
+        await eu.WriteAsync("PUT", "/v1/tables/early", Homes);
+        await FailsAsync(us, "for which it is the home site");
+
+        await RunAsync(eu, "site failover ap --force --yes");
+        await eu.WriteAsync("PUT", "/v1/tables/late", Homes);
+
+        await us.HasTableAsync("late");
+        await WritesAsync(us, "/v1/tables/early/rows/us1");
+        await WritesAsync(us, "/v1/tables/late/rows/us1");
+        await PassAsync(eu, us);
+    }
+
+    [Fact, Long]
+    public async Task Strict_home_restarts_without_the_site_that_was_forced_out()
+    {
+        (long Term, byte[] Entry)[] log;
+        await using (var stopped = await StartAsync("us"))
+        {
+            await using (var eu = await StartAsync("eu"))
+            {
+                await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""", eu, stopped);
+            }
+
+            await RunAsync(stopped, "site failover eu --force --yes");
+            log = stopped.Consensus.CopyLog();
+        }
+
+        await using var us = await RestartAsync(log);
+
+        await WritesAsync(us, $"{Table}/rows/a");
+        await PassAsync(us);
+    }
+
+    [Fact, Long]
+    public async Task Home_that_lost_writes_waits_for_a_forced_out_site_that_responds()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var proxy = new HeadOnlyProxy(eu);
+        (long Term, byte[] Entry)[] log;
+        await using (var stopped = await StartAsync("us"))
+        {
+            await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""", eu, stopped);
+            await RunAsync(stopped, "site failover eu --force --yes");
+            await stopped.WriteAsync("PUT", "/v1/sites/eu", proxy.Urls);
+            log = stopped.Consensus.CopyLog();
+            await stopped.SetAsync("claimed", "{}");
+            await eu.SeesAsync("claimed", "{}");
+        }
+
+        await using var us = await RestartAsync(log);
+
+        await us.WhenRowsAsync("the link has run for a while", () => us.RowsOf(SystemTables.Sites).Exists(IsStanding));
+        Assert.Equal(503, (await us.SendAsync("PUT", $"{Table}/rows/claimed", "{}", "Raft-Site: here")).Status);
+        await LinkAsync(eu, us);
+        await PassAsync(us);
+        Assert.Equal(412, (await us.SendAsync("PUT", $"{Table}/rows/claimed", "{}", "If-None-Match: *")).Status);
+    }
+
+    [Theory, Long]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Session_waits_for_a_lost_site_only_where_it_may_have_written(bool isRelayed)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareAsync(Three, eu, us, ap);
+        await (isRelayed ? SeparateAsync(us, ap) : Task.CompletedTask);
+        var arrived = await WriteInSessionAsync(ap, "arrived");
+        await us.WriteAsync("GET", $"{Table}/rows/arrived", null, arrived);
+        await eu.WriteAsync("GET", $"{Table}/rows/arrived", null, arrived);
+        await SeparateAsync(us, ap);
+        await SeparateAsync(eu, ap);
+        var lost = await WriteInSessionAsync(ap, "lost");
+        await RunAsync(us, "site failover ap --force --yes");
+
+        await eu.WriteAsync("PUT", "/v1/tables/new", Three);
+        await eu.WriteAsync("PUT", "/v1/tables/others", Two);
+        await us.HasTableAsync("others");
+        await MeetAsync(eu, us);
+
+        await us.WriteAsync("GET", "/v1/tables/new/rows", null, arrived);
+        await us.WriteAsync("GET", "/v1/tables/others/rows", null, lost);
+        var stuck = await us.GetAsync($"{Table}/rows", lost, "Raft-Wait: 20ms");
+        Assert.Equal((503, "not-caught-up"), (stuck.Status, stuck.Code));
+        Assert.Contains("forced failover", stuck.Text, StringComparison.Ordinal);
+        Assert.Contains("without Raft-Session", stuck.Text, StringComparison.Ordinal);
+    }
+
+    /// <summary>Waits until another site has stored that it has all shared changes of a site.</summary>
+    internal static Task ConfirmAllAsync(TestNode site, TestNode other) =>
+        UntilAsync(() =>
+        {
+            using var rows = other.Store.Read();
+            return Task.FromResult(SiteRow.Read(rows, OwnOf(site).Name)!.Position >= site.Store.SiteRevisions.Shared);
+        });
+
+    private static bool IsStanding(Row row) => row.Key.Span.SequenceEqual("$standing"u8);
+
+    private static Task<TestNode> RestartAsync((long Term, byte[] Entry)[] log) =>
+        TestNode.LeaderAsync(
+            static options => options with { Site = "us", StrictHomes = true },
+            prepare: node =>
+            {
+                node.Consensus.EntryTime = NextTime;
+                node.Consensus.StartOn(log);
+            }
+        );
+
+    private static async Task<string> WriteInSessionAsync(TestNode site, string key) =>
+        $"Raft-Session: {(await site.SendAsync("PUT", $"{Table}/rows/{key}", "{}"))["Raft-Session"]}";
+
+    private static Task WriteBacklogAsync(params TestNode[] sites) => WriteBacklogAsync(Table, sites);
+
+    /// <summary>Writes a row, and lets 40 s pass in the site's log.</summary>
+    private static async Task WriteBacklogAsync(string table, params TestNode[] sites)
+    {
+        foreach (var site in sites)
+        {
+            await site.WriteAsync("PUT", $"{table}/rows/{OwnOf(site).Name}-old", "{}");
+            site.Consensus.EntryTime = static () => NextTime() + (40 * TimeSpan.MicrosecondsPerSecond);
+            await site.WriteAsync("PUT", $"{table}/rows/{OwnOf(site).Name}-new", "{}");
+        }
+    }
+
+    /// <summary>Lets a site see the backlog of another one, and never receive it.</summary>
+    private static async Task<HeadOnlyProxy> LagAsync(TestNode site, TestNode source)
+    {
+        var proxy = new HeadOnlyProxy(source);
+        await site.WriteAsync("PUT", $"/v1/sites/{OwnOf(source).Name}", proxy.Urls);
+        await SaysAsync(site, source, "the connection broke");
+        return proxy;
+    }
+
+    private static Task ReportAsync(SiteStanding standing, params TestNode[] sites) =>
+        TestNode.WhenRowsAsync(
+            $"the sites report {standing}",
+            sites,
+            () =>
+                sites.All(site =>
+                {
+                    using var rows = site.Store.Read();
+                    return StandingRow.Read(rows) == standing;
+                })
+        );
+
+    private static Task PassAsync(params TestNode[] sites) =>
+        UntilAsync(async () =>
+            (await Task.WhenAll(sites.Select(static site => site.GetAsync(Fit)))).All(static one => one.Status == 200)
+        );
+
+    private static Task FailsAsync(TestNode site, string words) =>
+        UntilAsync(async () => (await site.GetAsync(Fit)).Text.Contains(words, StringComparison.Ordinal));
+
+    private static Task WritesAsync(TestNode site, string row) =>
+        UntilAsync(async () => (await site.SendAsync("PUT", row, "{}", "Raft-Site: here")).Status is 200 or 201);
+}
