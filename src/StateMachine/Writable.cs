@@ -38,6 +38,7 @@ public readonly struct Writable
     public bool ProgressDeltas => _version >= EntryFormats.OfProgressDeltas;
     public bool RaisedIds => _version >= EntryFormats.OfRaisedIds;
     public bool Receipts => _version >= EntryFormats.OfReceipts;
+    public bool ReplacedFailovers => _version >= EntryFormats.OfReplacedFailovers;
     public bool ShownValues => _version >= EntryFormats.OfShownValues;
     public bool SortedBuilds => _version >= EntryFormats.OfSortedBuilds;
     public bool SpareOrigin => _version >= EntryFormats.OfSpareOrigin;

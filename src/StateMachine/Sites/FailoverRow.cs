@@ -66,6 +66,11 @@ internal sealed class FailoverRow
             Drained.Add((Text(one, "site"), one.GetProperty("turn").GetInt64()));
         }
 
+        foreach (var one in root.TryGetProperty("replaced", out var replaced) ? replaced.EnumerateArray() : default)
+        {
+            Replaced.Add((Text(one, "site"), Text(one, "to")));
+        }
+
         static string Text(JsonElement of, string name) => of.GetProperty(name).GetString()!;
     }
 
@@ -78,6 +83,9 @@ internal sealed class FailoverRow
 
     /// <summary>Each site's last failover.</summary>
     public List<(string Site, string To, long Turn, FailoverPhase Phase, bool IsForced)> All { get; } = [];
+
+    /// <summary>The earlier failovers of standbys, which last until the failback too.</summary>
+    public List<(string Site, string To)> Replaced { get; } = [];
 
     /// <summary>The homes that this site hands back in a failback.</summary>
     public HashSet<(string From, ulong Base, string Prefix)> Taken { get; } = [];

@@ -92,7 +92,7 @@ internal static class LocalWrites
         ReadOnlySpan<byte> key
     )
     {
-        if (shared.StandbyOf is { } active && table.Sites.Contains(active))
+        if (shared.ActiveSiteOf(table) is { } active)
         {
             return (
                 FailureKind.Standby,

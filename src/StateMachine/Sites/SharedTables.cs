@@ -107,6 +107,15 @@ internal sealed class SharedTables
     public ulong OriginIn(SharedTable table) =>
         UsesRulesV2 ? SiteNames.OriginInSharing(Origin, table.BaseOrigin) : Origin;
 
+    /// <summary>The site that writes a table in place of this one; null for none.</summary>
+    public string? ActiveSiteOf(SharedTable table) =>
+        StandbyOf is not { } active ? null
+        : table.Sites.Contains(active) ? active
+        : FindEarlierActiveSite(table);
+
+    private string? FindEarlierActiveSite(SharedTable table) =>
+        _failovers.Replaced.Find(one => one.Site == _name && table.Sites.Contains(one.To)).To;
+
     /// <summary>Why this site may not write a row that has a home; null if it may.</summary>
     public string? RejectUnlessHome(SharedTable table, ReadOnlySpan<byte> key) =>
         table.Homes?.SiteOf(key) switch

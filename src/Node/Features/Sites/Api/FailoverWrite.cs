@@ -104,7 +104,7 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
         var turn = known.All.Select(static one => one.Turn + 1).Append(now).Max();
         if (kind == FailoverKind.Forced)
         {
-            // A standby remembers one failover, so it would again write the tables that this site does not have.
+            // Below state version 10, a standby would again write the tables that this site does not have.
             if (
                 request.Node.Options.StrictTakeover
                 && known.Of(site) is { IsStandby: true, To: var active }

@@ -47,6 +47,12 @@ internal sealed record KnownFailovers(
     /// </summary>
     public ImmutableArray<TakenHome>? Given { get; init; }
 
+    /// <summary>
+    /// The failovers of or to this site that a third site's has replaced; null for none. Until the failback, they still
+    /// apply to the tables that the third site does not have.
+    /// </summary>
+    public ImmutableArray<SiteFailover>? Replaced { get; init; }
+
     public static KnownFailovers Read(IRowReader rows) =>
         rows.Get(SystemTables.Sites, SharedRows.FailoversKey, rows.Position.Revision) is { } row
             ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.KnownFailovers)! with
@@ -73,7 +79,7 @@ internal sealed record KnownFailovers(
 
     /// <summary>The failover that keeps a site from writing a table; null for none.</summary>
     public SiteFailover? OfStandby(string site, TableDefinition table) =>
-        Of(site) is { IsStandby: true } one && table.Sites.Contains(one.To) ? one : null;
+        Of(site, table) is { IsStandby: true } one ? one : null;
 
     /// <summary>
     /// The site that may change a table's definition: its first site, or the one that this has failed over to. A site
@@ -81,9 +87,9 @@ internal sealed record KnownFailovers(
     /// </summary>
     public string OwnerOf(TableDefinition table, string self)
     {
-        // The turns rise along the chain, so it has no cycle.
+        // The turns rise along the chain, unless it has a replaced failover. Only then could it have a cycle.
         var owner = table.Sites[0];
-        while (Of(owner) is { } one && table.Sites.Contains(one.To) && HasMoved(one))
+        for (var left = table.Sites.Length; left > 0 && Of(owner, table) is { } one && HasMoved(one); left--)
         {
             owner = one.To;
         }
@@ -116,7 +122,7 @@ internal sealed record KnownFailovers(
             all.Add(isOverruled ? one with { Phase = FailoverPhase.Ended } : one);
         }
 
-        var merged = this with { All = [.. all] };
+        var merged = (this with { All = [.. all] }).WithReplaced([]);
         var given = Given?.RemoveAll(home => merged.Of(self)?.To != home.From && merged.Of(home.From)?.To != self);
         return merged with
         {
@@ -130,6 +136,20 @@ internal sealed record KnownFailovers(
             Kept = Taken.IsEmpty ? null : Kept,
             StandbyOf = merged.Of(self) is { IsStandby: true } own ? own.To : null,
         };
+    }
+
+    /// <summary>Adds to <see cref="Replaced"/>, and keeps only those whose standby has not failed back.</summary>
+    public KnownFailovers WithReplaced(IEnumerable<SiteFailover> earlier)
+    {
+        var replaced = (Replaced ?? [])
+            .Concat(earlier)
+            .Where(one => one.IsStandby && Of(one.Site) is { IsStandby: true } last && last.To != one.To)
+            .Where(one => !All.Any(later => later.To == one.Site && later.Turn > one.Turn))
+            .DistinctBy(static one => (one.Site, one.To))
+            // No site takes its remaining steps.
+            .Select(static one => one with { Phase = FailoverPhase.Standby })
+            .ToImmutableArray();
+        return this with { Replaced = replaced.IsEmpty ? null : replaced };
     }
 
     public bool HasTakenOver(string self, string site) => Of(site) is { IsStandby: true } one && one.To == self;
@@ -146,4 +166,10 @@ internal sealed record KnownFailovers(
             Else: []
         );
     }
+
+    /// <summary>A site's failover to another site of a table; null for none.</summary>
+    private SiteFailover? Of(string site, TableDefinition table) =>
+        Of(site) is { } last && table.Sites.Contains(last.To)
+            ? last
+            : Replaced?.FirstOrDefault(one => one.Site == site && table.Sites.Contains(one.To));
 }

@@ -75,6 +75,9 @@ internal sealed record PageHead(
     /// <summary>The failovers that it knows of (<see cref="KnownFailovers"/>); null for none.</summary>
     public ImmutableArray<SiteFailover>? Failovers { get; init; }
 
+    /// <summary>The requesting site's failover to it, if a third site's has replaced that; otherwise null.</summary>
+    public SiteFailover? Replaced { get; init; }
+
     /// <summary>How well it can serve clients. A site below state version 10 always appears to be current.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public SiteStanding Standing { get; init; }

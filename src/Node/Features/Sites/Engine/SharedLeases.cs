@@ -39,17 +39,19 @@ internal static class SharedLeases
     public static string? FindActiveSite(IStateMachine store, Definitions definitions, long id, bool isRenewal)
     {
         using var rows = store.Read();
-        return
-            KnownFailovers.Read(rows).StandbyOf is { } active
-            && (!isRenewal || IsShared(rows, definitions, id))
-            && rows.RowsOfLease(id)
-                .Select(static row => row.Table)
-                .Distinct()
-                .Any(table =>
-                    definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(active) == true
-                )
-            ? active
-            : null;
+        var failovers = KnownFailovers.Read(rows);
+        if (failovers.StandbyOf is null || (isRenewal && !IsShared(rows, definitions, id)))
+        {
+            return null;
+        }
+
+        var self = OwnSite.Read(rows)!.Name;
+        return rows.RowsOfLease(id)
+            .Select(static row => row.Table)
+            .Distinct()
+            .Select(table => definitions.Find(rows, table, rows.Position.Revision))
+            .Select(table => table is null ? null : failovers.OfStandby(self, table.Definition)?.To)
+            .FirstOrDefault(static active => active is not null);
     }
 
     /// <summary>Moves the deadlines of leases to a full TTL from now, through the log.</summary>

@@ -148,6 +148,7 @@ internal sealed partial class SitePageBuilder
 
         // A mark identifies the requester's transaction at one revision. That of any other revision is of no use.
         var confirmedMark = pulled.Mark?.Revision == pulled.Position ? pulled.Mark : null;
+        var failovers = KnownFailovers.Read(_rows);
         return new PageHead(
             Site: self,
             Version: Product.Version,
@@ -164,7 +165,8 @@ internal sealed partial class SitePageBuilder
             // The number of the last comparison that this site has started, and what the last finished one found.
             Round = pulled.Round,
             Compared = pulled.Compared,
-            Failovers = KnownFailovers.Read(_rows).All is { IsEmpty: false } failovers ? failovers : null,
+            Failovers = failovers.All.IsEmpty ? null : failovers.All,
+            Replaced = failovers.Replaced?.FirstOrDefault(one => one.Site == pulled.Name),
             Standing = StandingRow.Read(_rows),
             // How far this site has the changes of third sites, which its pages pass on.
             Relayed = SiteProgress.RelayedTo(pulled.Name, _rows, _tables.Values),

@@ -31,7 +31,7 @@ internal static class WriteFence
         if (
             head.Failovers is { } shown
             && Writable.At(local.Consensus.StateVersion).Failovers
-            && MergeIfNew(local, self, shown) is { } merged
+            && MergeIfNew(local, self, shown, head.Replaced) is { } merged
         )
         {
             await local.StoreAsync(merged, stop);
@@ -64,9 +64,14 @@ internal static class WriteFence
         return moves.Count > 0 && await local.MoveHomesAsync(self, local.ReadFailovers(), moves, stop);
     }
 
-    private static KnownFailovers? MergeIfNew(LocalSite local, string self, ImmutableArray<SiteFailover> shown)
+    private static KnownFailovers? MergeIfNew(
+        LocalSite local,
+        string self,
+        ImmutableArray<SiteFailover> shown,
+        SiteFailover? replaced
+    )
     {
-        if (!shown.All(IsValid))
+        if (!shown.All(IsValid) || (replaced is not null && !IsValid(replaced)))
         {
             throw new LinkException(LinkReason.Malformed, "the remote site reports an invalid failover");
         }
@@ -80,7 +85,16 @@ internal static class WriteFence
                 one.PartnerOf(self) is not { } partner || FailoverSteps.IsKnown(rows, local.Definitions, partner)
             );
         var merged = known.With(self, news);
-        return merged.All.SequenceEqual(known.All) ? null : merged;
+        if (Writable.At(local.Consensus.StateVersion).ReplacedFailovers)
+        {
+            // Only the two sites of a failover know that it had not ended. The standby may never have heard of it.
+            var earlier = replaced is null ? known.All : known.All.Add(replaced);
+            merged = merged.WithReplaced(earlier.Where(one => one.PartnerOf(self) is not null));
+        }
+
+        var isKnown =
+            merged.All.SequenceEqual(known.All) && (merged.Replaced ?? []).SequenceEqual(known.Replaced ?? []);
+        return isKnown ? null : merged;
     }
 
     private static bool IsValid(SiteFailover? one) =>
