@@ -13,6 +13,9 @@ internal sealed class ClientCertificate(string certificate, string key)
 {
     private volatile Loaded? _last;
 
+    /// <summary>Builds the chains to send.</summary>
+    internal ChainBuilder Chains { get; } = new($"Append it to {certificate}");
+
     /// <summary>
     /// Returns the certificate, or the previous one while the files don't match, as during a rotation.
     /// </summary>
@@ -28,8 +31,14 @@ internal sealed class ClientCertificate(string certificate, string key)
         chain.ChainPolicy.ExtraStore.AddRange(issuers);
         chain.ChainPolicy.ExtraStore.AddRange(authorities ?? []);
 
+        if (issuers.Count > 1)
+        {
+            // A file with CAs usually lacks only the root, which is never sent.
+            chain.ChainPolicy.UrlRetrievalTimeout = TimeSpan.FromMilliseconds(500);
+        }
+
         // Only the server judges the chain.
-        _ = ServerTrust.BuildChain(chain, own);
+        _ = Chains.Build(chain, own);
         return SslStreamCertificateContext.Create(
             own,
             [.. chain.ChainElements.Select(static element => element.Certificate)],

@@ -13,29 +13,18 @@ namespace RaftCluster.Client;
 /// <param name="authorities">Returns the current CAs; null uses the machine's trust store.</param>
 internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
 {
+    private const string Advice =
+        "If that is an intermediate CA, append it to the node's --tls-cert. If it is a root CA that you trust, add it "
+        + "to the client's CA file";
+
     private static readonly Oid _serverAuthentication = new("1.3.6.1.5.5.7.3.1");
 
-    /// <summary>Builds a chain from local certificates, and downloads issuers only if those are too few.</summary>
-    internal static bool BuildChain(X509Chain chain, X509Certificate2 certificate)
-    {
-        var isValid = chain.Build(certificate);
-        if (!Array.Exists(chain.ChainStatus, static one => one.Status.HasFlag(X509ChainStatusFlags.PartialChain)))
-        {
-            return isValid;
-        }
-
-        chain.ChainPolicy.DisableCertificateDownloads = false;
-        return chain.Build(certificate);
-    }
+    /// <summary>Builds the chains of servers.</summary>
+    internal ChainBuilder Chains { get; } = new(Advice);
 
     /// <summary>Creates the options of a connection that this class validates.</summary>
-    internal SslClientAuthenticationOptions Options(SslStreamCertificateContext? own = null)
-    {
-        var options = LocalTls.ClientOptions(Check, own);
-        // Without CAs of its own, the client goes by the handshake's chain, which may need a download.
-        options.CertificateChainPolicy!.DisableCertificateDownloads = authorities is not null;
-        return options;
-    }
+    internal SslClientAuthenticationOptions Options(SslStreamCertificateContext? own = null) =>
+        LocalTls.ClientOptions(Check, own);
 
     /// <summary>Validates the certificate that a server presents.</summary>
     /// <exception cref="AuthenticationException">The certificate is not trusted. The message says why.</exception>
@@ -69,17 +58,17 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
     /// <summary>Returns why a certificate does not chain to a trusted CA; null if it does.</summary>
     private string? ChainError(X509Certificate2 certificate, X509Chain? sent, SslPolicyErrors errors)
     {
-        if (authorities is null)
+        if (authorities is null && !errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
         {
             // The TLS handshake has already checked the chain against the machine's trust store.
-            return errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors) ? Status(sent) : null;
+            return null;
         }
 
-        using var chain = new X509Chain { ChainPolicy = LocalTls.Policy(authorities()) };
+        using var chain = new X509Chain { ChainPolicy = LocalTls.Policy(authorities?.Invoke()) };
         // These are the intermediate certificates that the server sent.
         chain.ChainPolicy.ExtraStore.AddRange(sent?.ChainPolicy.ExtraStore ?? []);
         _ = chain.ChainPolicy.ApplicationPolicy.Add(_serverAuthentication);
-        return BuildChain(chain, certificate) ? null : Status(chain);
+        return Chains.Build(chain, certificate) ? null : Status(chain);
     }
 
     /// <summary>What is wrong with a chain, as the end of a sentence about its first certificate.</summary>
@@ -91,8 +80,7 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
             return $"is signed by no authority that this client trusts: {string.Join(", ", errors)}"
                 + (
                     chain is not null && LocalTls.MissingIssuer(chain) is { } issuer
-                        ? $". The certificate of {issuer} is missing. If that is an intermediate CA, append it to the "
-                            + "node's --tls-cert. If it is a root CA that you trust, add it to the client's CA file"
+                        ? $". The certificate of {issuer} is missing. {Advice}"
                         : ""
                 );
         }

@@ -241,9 +241,17 @@ internal sealed class AttemptSender(
 
             // Only HTTP/1.1 sends headers and body together, so only there does an unread body prove that nothing was
             // sent.
-            return body is { HasStarted: false } && !options.Http2
-                ? new Attempt.NotSent("no connection in time" + ProxyHint(endpoint), stopped)
-                : new Attempt.Lost(timer.Reason, new TimeoutException(timer.Reason, stopped));
+            var isUnsent = body is { HasStarted: false } && !options.Http2;
+            var reason = isUnsent ? "no connection in time" + ProxyHint(endpoint) : timer.Reason;
+            Exception cause = stopped;
+            if (transport.AwaitedIssuer is { } awaited)
+            {
+                (reason, cause) = ($"{reason}. {awaited}", new AuthenticationException(awaited, stopped));
+            }
+
+            return isUnsent
+                ? new Attempt.NotSent(reason, cause)
+                : new Attempt.Lost(reason, new TimeoutException(reason, cause));
         }
         catch (HttpRequestException failed) when (NeverSent(failed.HttpRequestError))
         {

@@ -30,6 +30,7 @@ internal sealed class Transport : IDisposable
     private readonly HttpMessageInvoker? _unpooled;
     private readonly TokenSource? _tokens;
     private readonly bool _hasProvider;
+    private readonly Func<string?>? _awaitedIssuer;
     private volatile bool _hasBlocked;
 
     /// <exception cref="IOException">A file that the options name can't be read.</exception>
@@ -42,6 +43,7 @@ internal sealed class Transport : IDisposable
         {
             var authorities = Authorities(options);
             var (trust, own) = (new ServerTrust(authorities), Certificate(options));
+            _awaitedIssuer = () => own?.Chains.Awaited ?? trust.Chains.Awaited;
             handler = Pooled(ConnectionLifetime);
             unpooled = Pooled(TimeSpan.Zero);
             blocking = options.Http2 ? null : new BlockingHandler(Tls, options.ConnectTimeout);
@@ -86,6 +88,9 @@ internal sealed class Transport : IDisposable
     /// caller must not depend on the thread pool.
     /// </summary>
     internal bool HasBlocked => _hasBlocked;
+
+    /// <inheritdoc cref="ChainBuilder.Awaited"/>
+    internal string? AwaitedIssuer => _awaitedIssuer?.Invoke();
 
     internal CallOwner? NewOwner() =>
         _hasProvider || _tokens?.Renewal is not null ? new CallOwner(_tokens?.Renewal?.SignIn) : null;

@@ -110,6 +110,41 @@ public sealed class CompanyCertificateTests : IDisposable
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => serving);
     }
 
+    [Theory]
+    [Long]
+    [InlineData(false, true, true, "CN=intermediate is missing", "append it to the node's --tls-cert")]
+    [InlineData(true, false, true, "CN=intermediate is missing", "web.crt")]
+    [InlineData(true, true, false, "CN=root is missing", "add it to the client's CA file")]
+    public async Task Client_that_waits_for_a_download_names_the_certificate_and_its_file(
+        bool nodeIsWhole,
+        bool clientIsWhole,
+        bool hasCa,
+        string missing,
+        string advice
+    )
+    {
+        var security = Security(_ca.Issue("n1", nodeIsWhole));
+        await using var node = await TestNode.LeaderAsync(options => options with { Security = security });
+        var files = _ca.Issue("web", clientIsWhole, isNode: false);
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [node.Http.BaseAddress!],
+                AuthoritiesFile = hasCa ? _ca.Root : null,
+                CertificateFile = clientIsWhole ? null : files.Certificate,
+                KeyFile = clientIsWhole ? null : files.Key,
+                Patience = TimeSpan.FromSeconds(6),
+            }
+        );
+
+        var failed = await Assert.ThrowsAsync<ClusterUnavailableException>(() =>
+            client.PutAsync("a", "1"u8.ToArray(), cancellation: Stop)
+        );
+
+        Assert.Contains(missing, failed.Message, StringComparison.Ordinal);
+        Assert.Contains(advice, failed.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Caller_of_an_unknown_CA_makes_the_node_request_nothing()
     {
