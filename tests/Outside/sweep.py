@@ -214,6 +214,13 @@ def begin_audited_request(cluster, pool):
     return response
 
 
+def stop_beside_hung_backups(cluster):
+    cluster.set_mode("silent", "backup")
+    await_doctor(cluster, ["backup n2 the backups"])
+    cluster.processes[1].terminate()
+    wait(lambda: "n2's clean exit", lambda: cluster.processes[1].poll() == 0)
+
+
 def run(cluster, shim, mode, count, *, is_dns):
     cluster.set_mode(mode if is_dns else "works", "dns")
     cluster.start(shim)
@@ -246,6 +253,8 @@ def run(cluster, shim, mode, count, *, is_dns):
     wait(lambda: "an audited request", lambda: cluster.ask(0, "PUT", "/v1/tables/after", {})[0] in (200, 201))
     if (now := cluster.terms()) != terms:
         raise FailedError(f"there was an election: the terms went from {terms} to {now}")
+    if mode == "silent" and not is_dns:
+        stop_beside_hung_backups(cluster)
 
 
 def main():

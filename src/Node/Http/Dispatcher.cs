@@ -203,13 +203,15 @@ internal sealed class Dispatcher(HttpServices api)
                 CloseAfterResponse(call);
                 await call.RejectAsync(Rejection(bad));
                 return;
-            // The next three cases all mean that the client has disconnected, so no response is sent.
+            // The next four cases all mean that the client has disconnected, so no response is sent.
             case OperationCanceledException
             or ConnectionResetException
             or IOException when call.Aborted.IsCancellationRequested:
             // Kestrel fails the read of the body some time before it cancels the request.
             case ConnectionResetException or IOException { Message: StreamWasReset }:
             case { InnerException: ConnectionAbortedException or ConnectionResetException }:
+            // Kestrel has reset the stream for the client's error, such as a short body. Its type is internal.
+            case IOException { InnerException: { } cause } when cause.GetType().Name == "Http2StreamErrorException":
                 CloseAfterResponse(call);
                 call.Abort();
                 return;

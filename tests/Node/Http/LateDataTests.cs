@@ -96,6 +96,31 @@ public sealed class LateDataTests
     }
 
     [Fact]
+    public async Task Body_that_ends_before_its_length_is_no_internal_error()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        var bodies = node.Services.Budgets.Bodies;
+        using var client = new TcpClient();
+        await client.ConnectAsync(IPAddress.Loopback, node.Self.Url.Port, Stop);
+        var wire = client.GetStream();
+        await wire.WriteAsync("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray(), Stop);
+        await SendAsync(wire, Settings, flags: 0, stream: 0, []);
+        byte[] contentLength = [0x0F, 0x0D, 6, .. "100000"u8];
+        await SendAsync(wire, Headers, EndOfHeaders, stream: 1, [.. _put, .. contentLength]);
+        for (var part = 0; part < 5; part++)
+        {
+            await SendAsync(wire, Data, flags: 0, stream: 1, new byte[16_000]);
+        }
+
+        await Eventually.HoldsAsync("the request reads its body", () => bodies.Used > 0);
+        await SendAsync(wire, Data, EndOfStream, stream: 1, []);
+
+        await ReadUntilAsync(wire, Reset, stream: 1);
+        await Eventually.HoldsAsync("the request has ended", () => bodies.Used == 0);
+        Assert.Contains("internal_errors_total 0", (await node.GetAsync("/metrics")).Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void One_read_inspects_only_the_frames_that_the_server_takes()
     {
         using var memory = new MemoryBudget("input", 1 << 20).Open();

@@ -28,6 +28,7 @@ internal sealed class HandshakeLimiter(MemoryBudget pool, TimeProvider time)
         connection =>
         {
             connection.Features.Get<Handshake>()?.Finish();
+            connection.Features.Get<TrackedConnection>()?.RestartIdleTime();
             return next(connection);
         };
 
@@ -51,6 +52,7 @@ internal sealed class HandshakeLimiter(MemoryBudget pool, TimeProvider time)
             Volatile.Write(ref startedAt, time.GetTimestamp());
             Volatile.Write(ref hasBegun, true);
             await memory.ResizeAsync(Cost, connection.ConnectionClosed);
+            connection.Features.Get<TrackedConnection>()?.RestartIdleTime();
         }
         catch (Exception closed) when (closed is OperationCanceledException or IOException)
         {

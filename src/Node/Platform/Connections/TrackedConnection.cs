@@ -117,6 +117,9 @@ internal sealed class TrackedConnection(
         set => connection.RemoteEndPoint = value;
     }
 
+    /// <summary>Starts its idle time again, because the client has been waiting for the server.</summary>
+    public void RestartIdleTime() => Volatile.Write(ref _idleSince, time.GetTimestamp());
+
     /// <summary>
     /// Starts counting its unread bytes per request. The server's heartbeat comes once a second.
     /// </summary>

@@ -20,12 +20,13 @@ internal sealed partial class WatchedFiles<T>
     // Poll faster in fallback, because the files may have been read in the middle of their replacement.
     private static readonly TimeSpan _fallbackPollInterval = TimeSpan.FromMilliseconds(100);
 
+    private static readonly TimeSpan _pollTimeout = TimeSpan.FromSeconds(3);
+
     private readonly string[] _files;
     private readonly Func<byte[][], T> _read;
     private readonly Func<T, T, string?>? _validateChange;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
-    private readonly Lock _gate = new();
 
     // The bytes that a poll compares the files with, to find out whether they have changed.
     private byte[][] _contents;
@@ -33,6 +34,7 @@ internal sealed partial class WatchedFiles<T>
 
     // Whether _current came from Fallback, because the files can't be used.
     private volatile bool _isInFallback;
+    private bool _isPolling;
     private long _polledAt;
 
     // Why the files were last found unusable, so that the same warning is not logged at every poll.
@@ -79,15 +81,21 @@ internal sealed partial class WatchedFiles<T>
         {
             // Only one thread polls. The others do not wait for it, and get the previous value.
             var interval = _isInFallback ? _fallbackPollInterval : _pollInterval;
-            if (_time.GetElapsedTime(Volatile.Read(ref _polledAt)) >= interval && _gate.TryEnter())
+            if (
+                _time.GetElapsedTime(Volatile.Read(ref _polledAt)) >= interval
+                && !Interlocked.Exchange(ref _isPolling, true)
+            )
             {
-                try
+                // A hung disk must hold neither the caller nor a thread of the pool for long.
+                var polling = Task.Factory.StartNew(
+                    Poll,
+                    CancellationToken.None,
+                    TaskCreationOptions.LongRunning,
+                    TaskScheduler.Default
+                );
+                if (!polling.Wait(_pollTimeout))
                 {
-                    Poll();
-                }
-                finally
-                {
-                    _gate.Exit();
+                    WarnUnchanged($"the disk of {string.Join(", ", _files)} does not respond");
                 }
             }
 
@@ -127,6 +135,10 @@ internal sealed partial class WatchedFiles<T>
         {
             // Perhaps only some of the files are replaced so far. The next poll finds the rest.
             WarnUnchanged(OneLine.Of(unusable));
+        }
+        finally
+        {
+            Volatile.Write(ref _isPolling, false);
         }
     }
 

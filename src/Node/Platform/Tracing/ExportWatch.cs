@@ -107,7 +107,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
     /// <summary>Captures the last failure that the libraries report.</summary>
     private sealed class FailureListener : EventListener
     {
-        private const int MaxLength = 300;
+        private const int MaxLength = 600;
 
         public string? Last { get; private set; }
 

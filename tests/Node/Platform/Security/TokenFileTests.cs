@@ -35,6 +35,29 @@ public sealed class TokenFileTests : IDisposable
         Assert.Empty(_log.Lines);
     }
 
+    [Fact, Long]
+    public async Task File_that_does_not_respond_leaves_the_previous_tokens_in_use()
+    {
+        Needs.Unix("mkfifo");
+        var stop = TestContext.Current.CancellationToken;
+        await File.WriteAllTextAsync(_file, Old, stop);
+        var tokens = AdminTokens.Open(_file, _time, _log);
+        File.Delete(_file);
+        using var pipe = System.Diagnostics.Process.Start("mkfifo", [_file]);
+        await pipe.WaitForExitAsync(stop);
+
+        _time.Advance(TimeSpan.FromSeconds(6));
+
+        Assert.True(tokens.Has(Old));
+        Assert.Contains($"the disk of {_file} does not respond", Assert.Single(_log.Lines), StringComparison.Ordinal);
+        await using (var writer = new FileStream(_file, FileMode.Open, FileAccess.Write, FileShare.ReadWrite))
+        {
+            await writer.WriteAsync(System.Text.Encoding.ASCII.GetBytes(New), stop);
+        }
+
+        await Eventually.HoldsAsync("the new token is read", () => tokens.Has(New));
+    }
+
     [Fact]
     public void Last_token_is_withdrawn_by_a_comment_sign()
     {

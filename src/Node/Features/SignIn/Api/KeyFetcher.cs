@@ -154,7 +154,8 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
             (AddressRejectedException rejected, _) => rejected.Message,
             (SocketException socket, _) => socket.Message,
             (_, HttpRequestError.SecureConnectionError) =>
-                "TLS failed; for a private CA, put its certificate in the field ca",
+                "TLS failed; for a private CA, put its certificate in the field ca. "
+                    + "The server must also send its intermediate CAs",
             (_, HttpRequestError.ConfigurationLimitExceeded) =>
                 $"the response has more than {MaxResponseLength >> 10} KiB",
             _ => "the response is incomplete, or not HTTP",

@@ -47,6 +47,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
 
     private static readonly TimeSpan _advanceTimeout = TimeSpan.FromSeconds(10);
 
+    private static readonly TimeSpan _stopTimeout = TimeSpan.FromSeconds(15);
+
     private readonly BackupSource _source;
     private readonly NodeArchive _archive;
     private readonly SegmentArchiver _segments;
@@ -59,6 +61,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
+    private Task? _ended;
     private int _failedBackups;
 
     // The timestamp of the last listing.
@@ -109,21 +112,29 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     }
 
     /// <summary>Ends the tasks at a clean stop, and saves a last segment if the node makes segments.</summary>
-    public async Task StopAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        if (_schedule.ArchiveEvery is not null)
-        {
-            await _segments.SaveLastAsync();
-        }
-    }
+    public Task StopAsync() => _ended ??= EndAsync(savesSegment: _schedule.ArchiveEvery is not null);
 
-    public async ValueTask DisposeAsync()
+    public async ValueTask DisposeAsync() => await (_ended ??= EndAsync(savesSegment: false));
+
+    private async Task EndAsync(bool savesSegment)
     {
         await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
+        var ending = Task.Run(async () =>
+        {
+            await _running;
+            _stopping.Dispose();
+            await (savesSegment ? _segments.SaveLastAsync() : Task.CompletedTask);
+        });
+        try
+        {
+            await ending.WaitAsync(_stopTimeout);
+        }
+        catch (TimeoutException)
+        {
+            // A call to a hung disk can't be cancelled.
+            BackgroundTasks.Forget("end of the scheduled backups", OnFailure.Log, ending);
+            LogAbandoned(_log, _archive.Location);
+        }
     }
 
     private async Task RunAsync(CancellationToken token)
@@ -441,6 +452,9 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
 
     [LoggerMessage(1702, LogLevel.Error, "the backup into {Folder} FAILED, and will be retried in {Pause}: {Reason}")]
     private static partial void LogFailed(ILogger log, string folder, string pause, string reason);
+
+    [LoggerMessage(1713, LogLevel.Warning, "the node stops without waiting longer for its backups in {Location}")]
+    private static partial void LogAbandoned(ILogger log, string location);
 
     [LoggerMessage(1706, LogLevel.Information, "removed {Count} old backups from {Location}")]
     private static partial void LogRemoved(ILogger log, int count, string location);
