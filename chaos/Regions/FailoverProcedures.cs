@@ -82,8 +82,8 @@ internal static class FailoverProcedures
                     }
 
                     await (command.Has("curl") ? world.CurlAsync(command) : us.RunAsync(command));
-                    switched.SetResult();
                     await traffic.ExpectServiceAsync(eu, SharedTables.Totals);
+                    switched.SetResult();
                 }
             }
         );

@@ -20,6 +20,7 @@ internal sealed class Outage
     private readonly Region _lost;
     private readonly Region _heir;
     private readonly Region _third;
+    private readonly Region _deployer;
     private readonly List<string> _columns = [];
     private string _issuer = "";
 
@@ -27,6 +28,7 @@ internal sealed class Outage
     {
         (_world, _traffic) = (world, traffic);
         (_lost, _heir, _third) = world.Draw();
+        _deployer = AnySurvivor();
     }
 
     public static IReadOnlyList<Procedure> All { get; } =
@@ -126,7 +128,8 @@ internal sealed class Outage
         _world.Links.Cut(_lost);
         await _world.Tables.WriteBacklogAsync(_lost);
         await _world.Tables.WriteAsync(_lost);
-        await Task.WhenAll(OtherSessions().Select(session => session.ChangeAsync(_lost)));
+        var others = _traffic.Sessions.Where(session => session.Region != _lost);
+        await Task.WhenAll(others.Select(session => session.ChangeAsync(_lost)));
     }
 
     private async Task TakeOverAsync()
@@ -158,10 +161,9 @@ internal sealed class Outage
     /// <summary>A new version of the application starts in one region, with a new table and a new column.</summary>
     private async Task DeployAsync()
     {
-        var at = AnySurvivor();
-        Drill.Note($"{NewTable} is deployed at {at}");
-        _ = await at.RequireAsync("POST", $"/v1/tables/{NewTable}/ensure", SharedTables.WithHomes);
-        await AddColumnAsync(at);
+        Drill.Note($"{NewTable} is deployed at {_deployer}");
+        _ = await _deployer.RequireAsync("POST", $"/v1/tables/{NewTable}/ensure", SharedTables.WithHomes);
+        await AddColumnAsync(_deployer);
     }
 
     private async Task AddColumnAsync(Region at)
@@ -218,10 +220,14 @@ internal sealed class Outage
         _traffic.Intrude();
     }
 
-    /// <summary>Waits until the partitioned region has expired the others' sessions. It may drop its history then.</summary>
+    /// <summary>
+    /// Waits until the partitioned region has expired the others' sessions. It may drop its history then.
+    /// </summary>
     private async Task OutlastSessionsAsync()
     {
-        foreach (var session in OtherSessions())
+        // The new table can take the other survivor out of service, and its users may then renew at the partitioned
+        // site.
+        foreach (var session in _traffic.Sessions.Where(session => session.Region == _deployer))
         {
             await Drill.UntilAsync(
                 $"{_lost} expires {session.Path}",
@@ -237,7 +243,9 @@ internal sealed class Outage
         }
     }
 
-    /// <summary>The operator repairs only what the command stops for, so nothing else keeps revoked callers out.</summary>
+    /// <summary>
+    /// The operator repairs only what the command stops for, so nothing else keeps revoked callers out.
+    /// </summary>
     private async Task FailBackAsync()
     {
         var page = Drill.Page(Emergency);
@@ -272,8 +280,6 @@ internal sealed class Outage
             await step();
         }
     }
-
-    private IEnumerable<Session> OtherSessions() => _traffic.Sessions.Where(session => session.Region != _lost);
 
     private ShellCommand Cast(ShellCommand command) => World.Cast(command, _lost, _heir);
 

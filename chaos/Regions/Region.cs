@@ -68,17 +68,21 @@ internal sealed class Region(Drill drill, string name, int number)
     public Task<ShellOutput> RunAsync(ShellCommand command) =>
         drill.Operator.RunAsync(command with { Text = $"export RAFT_ENDPOINTS={Url}; {command}" });
 
-    /// <summary>Repeats a command until it exits with that code.</summary>
-    public Task AwaitAsync(ShellCommand command, int exitCode) =>
-        drill.UntilAsync(
-            $"'{command}' exits with {exitCode} at {name}",
+    /// <summary>Repeats <c>site list</c> until it exits with that code, and prints those words.</summary>
+    public Task AwaitLinksAsync(int exitCode, string words = "")
+    {
+        var list = drill.Page("site-recovery.md#watching-the-links")["raftctl site list"] with { ExitCode = null };
+        return drill.UntilAsync(
+            $"'{list}' exits with {exitCode} at {name}, and prints '{words}'",
             async () =>
             {
-                var output = await RunAsync(command with { ExitCode = null });
-                await Task.Delay(TimeSpan.FromMilliseconds(output.ExitCode == exitCode ? 0 : 400));
-                return output.ExitCode == exitCode ? null : output.All;
+                var output = await RunAsync(list);
+                var isShown = output.ExitCode == exitCode && output.All.Contains(words, StringComparison.Ordinal);
+                await Task.Delay(TimeSpan.FromMilliseconds(isShown ? 0 : 400));
+                return isShown ? null : output.All;
             }
         );
+    }
 
     /// <summary>Sends an administrator's request once.</summary>
     public Task<Reply> SendAsync(string method, string path, string? json = null) =>

@@ -98,7 +98,9 @@ internal sealed class SharedTables(World world)
         static string Noise() => Convert.ToBase64String(RandomNumberGenerator.GetBytes(3000));
     }
 
-    /// <summary>Returns when each of these regions has what the others have written so far. None may be a standby.</summary>
+    /// <summary>
+    /// Returns when each of these regions has what the others have written so far. None may be a standby.
+    /// </summary>
     public async Task SyncAsync(params IReadOnlyList<Region> among)
     {
         var mark = $$"""{"v":{{Interlocked.Increment(ref _serial)}}}""";

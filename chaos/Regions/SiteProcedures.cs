@@ -84,14 +84,7 @@ internal static class SiteProcedures
         await RestartAsync(eu, data => $"rm -r {data} && mv {data}.newer {data}");
 
         _ = page.Says("stops all replication, and `site list` says why");
-        await world.Drill.UntilAsync(
-            $"{eu} asks for the operator",
-            async () =>
-                await eu.SendAsync("GET", "/v1/sites") is var sites
-                && sites.Text.Contains($"site name {eu}", StringComparison.Ordinal)
-                    ? null
-                    : $"{sites}"
-        );
+        await eu.AwaitLinksAsync(exitCode: 4, $"site name {eu}");
         var saved = await eu.RunAsync(page["raftctl row list"].Replace(("orders", SharedTables.Notes)));
         _ = await eu.RunAsync(World.Cast(page["raftctl site name"], eu, us));
         await world.Tables.SyncAsync(world.Regions);
@@ -137,7 +130,9 @@ internal static class SiteProcedures
         string Rows(Region of) => of.Name == "eu" ? eu.Name : $"{of}/={eu}";
     }
 
-    /// <summary>The clocks stay correct. The writes of a partition stand for those that the others have rejected.</summary>
+    /// <summary>
+    /// The clocks stay correct. The writes of a partition stand for those that the others have rejected.
+    /// </summary>
     private static async Task MoveRowsAsync(World world)
     {
         var (eu, us, _) = world.Draw();

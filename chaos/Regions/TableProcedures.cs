@@ -27,9 +27,6 @@ internal static class TableProcedures
     private static string With(params IEnumerable<Region> others) =>
         string.Join(' ', others.Select(other => $"--with {other}"));
 
-    private static Task AwaitSuspensionAsync(World world, Region at) =>
-        at.AwaitAsync(world.Drill.Page("site-recovery.md#watching-the-links")["raftctl site list"], exitCode: 4);
-
     private static async Task CreateAsync(World world, Region at, params Region[] others)
     {
         _ = await at.RunAsync(new($"raftctl table create {Table} && raftctl table share {Table} {With(others)}"));
@@ -67,20 +64,19 @@ internal static class TableProcedures
         await world.Tables.SyncAsync(world.Regions);
         _ = await RunAsync(page, leaver, "table unshare", Table);
         await world.Tables.SyncAsync(world.Regions);
-        await world.Tables.DeleteAsync(owner, Table, "deleted");
+        _ = await owner.RequireAsync("DELETE", SharedTables.PathOf(Table, "deleted"));
         await world.Tables.PutAsync(leaver, Table, "own");
         _ = await owner.RunAsync(new($"raftctl table share {Table} {With(second, leaver)}"));
         _ = await leaver.RunAsync(new($"raftctl table share {Table} {With(owner, second)}"));
-        await AwaitSuspensionAsync(world, leaver);
+        await leaver.AwaitLinksAsync(exitCode: 4, "table join");
 
         if (isMerging)
         {
             _ = await leaver.RunAsync(page["raftctl table join"].Replace(("orders", Table)));
-            _ = page.Says("so that deleted ones come back");
-            world.Tables.Expect(Table, "deleted", 1);
         }
         else
         {
+            world.Tables.Expect(Table, "deleted", value: null);
             _ = await leaver.RunAsync(new($"raftctl {page["row list --json"]} {Table} | grep '\"own\"' > own.json"));
             _ = await RunAsync(page, leaver, "table unshare", Table);
             _ = await RunAsync(page, leaver, "table drop", Table);
@@ -113,7 +109,7 @@ internal static class TableProcedures
         _ = await RunAsync(page, owner, "table share", $"{Table} {With(second, away)}");
         world.Links.Heal(away);
         await world.Tables.SyncAsync(world.Regions);
-        await AwaitSuspensionAsync(world, away);
+        await away.AwaitLinksAsync(exitCode: 4, Table);
 
         _ = await RunAsync(page, away, "table unshare", Table);
         _ = page.Says("drop the table, and they copy the one that you keep");

@@ -67,7 +67,9 @@ internal sealed class Traffic : IAsyncDisposable
     public Task SwitchAsync(string verb, Region region) =>
         Task.WhenAll(_balancers.Values.Select(balancer => balancer.SwitchAsync(verb, region)));
 
-    /// <summary>Checks that a region's clients can write. In a table with homes, they write the region's rows.</summary>
+    /// <summary>
+    /// Checks that a region's clients can write. In a table with homes, they write the region's rows.
+    /// </summary>
     public async Task ExpectServiceAsync(Region region, string table = SharedTables.Accounts)
     {
         using var caller = Connect(region, World.AppToken);
@@ -98,7 +100,9 @@ internal sealed class Traffic : IAsyncDisposable
         }
     }
 
-    /// <summary>From now on, everybody whose access was revoked keeps trying to write, at every load balancer.</summary>
+    /// <summary>
+    /// From now on, everybody whose access was revoked keeps trying to write, at every load balancer.
+    /// </summary>
     public void Intrude()
     {
         foreach (var (name, secret) in _world.Drill.Access.Barred)

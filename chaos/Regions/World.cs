@@ -135,7 +135,7 @@ internal sealed class World : IAsyncDisposable
         foreach (var region in _regions)
         {
             await ExpectSoonAsync($"{region} is fit", region.WhyUnfitAsync);
-            await region.AwaitAsync(Drill.Page("site-recovery.md#watching-the-links")["raftctl site list"], 0);
+            await region.AwaitLinksAsync(exitCode: 0);
             foreach (var host in region.Hosts)
             {
                 await CheckAccessAsync(host);
