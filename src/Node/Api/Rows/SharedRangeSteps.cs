@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal sealed class SharedRangeSteps(string table, KeyRange range)
 {
-    /// <summary>A range up to this size is removed in one revision.</summary>
+    /// <summary>A range up to this size is removed in one revision, if the limit on work allows it.</summary>
     private static readonly TableSize _maxWithoutSteps = new(Rows: 10_000, Bytes: 16 << 20);
 
     private static readonly TableSize _step = new(Rows: 1_000, Bytes: 4 << 20);
@@ -22,7 +22,10 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     {
         using var rows = request.ReadRows();
         return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { Definition.Sites.IsEmpty: false }
-            && EndOf(rows, range, _maxWithoutSteps) is not null;
+            && (
+                EndOf(rows, range, _maxWithoutSteps) is not null
+                || new RangeWrite(table, range).ExceedsWorkLimit(request.Node, rows)
+            );
     }
 
     /// <summary>Proposes the steps. Only the last one stores its outcome under the request's idempotency key.</summary>
@@ -72,7 +75,15 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     private ReadOnlyMemory<byte>? EndOfStep(RequestContext request, KeyRange rest)
     {
         using var rows = request.ReadRows();
-        return EndOf(rows, rest, _step);
+        for (var size = _step; ; size = size with { Rows = size.Rows / 2 })
+        {
+            var end = EndOf(rows, rest, size);
+            var step = new RangeWrite(table, rest with { End = end ?? rest.End });
+            if (size.Rows == 1 || !step.ExceedsWorkLimit(request.Node, rows))
+            {
+                return end;
+            }
+        }
     }
 
     private Problem PartlyRemoved(Problem why) =>

@@ -104,6 +104,26 @@ public sealed class SharedFeedTests
         }
     }
 
+    [Theory]
+    [InlineData(5, 1)]
+    [InlineData(50, 4)]
+    public async Task Range_goes_in_steps_that_fit_the_limit_on_work(int count, int revisions)
+    {
+        await using var eu = await StartAsync("eu", static options => options with { MaxWriteWork = 60 });
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"]}""");
+        for (var key = 0; key < count; key++)
+        {
+            await eu.SetAsync($"k{key}", "{}");
+        }
+
+        var before = eu.Store.Applied.Revision;
+        var answer = await eu.SendAsync("DELETE", $"{Table}/rows?prefix=k", null, "Raft-Wait: 60s");
+
+        Assert.Equal((200, before + revisions), (answer.Status, answer.Revision));
+        Assert.Equal(count, answer.Json.GetProperty("deleted").GetInt32());
+        Assert.Empty(eu.RowsOf());
+    }
+
     private static async Task<string[]> ChangesAsync(TestNode site, string query) =>
         [
             .. (await site.GetAsync($"/v1/changes?{query}", "Accept: application/json"))
