@@ -127,6 +127,9 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="SiteAttempt"/>, and the outcomes of other sites.</summary>
     public const byte OfReceipts = 9;
 
+    /// <summary>The oldest format that recognizes a marked retry from another site without a failover.</summary>
+    public const byte OfMarkedRetries = 10;
+
     /// <summary>
     /// The oldest format whose readers keep the expired values of shared rows until all sites have them, and forget the
     /// tombstones of merged rows.

@@ -30,6 +30,7 @@ public readonly struct Writable
     public bool ManyParkedLanes => _version >= EntryFormats.OfManyParkedLanes;
     public bool LeaseCheckpoints => _version >= EntryFormats.OfLeaseCheckpoints;
     public bool LeaseCreators => _version >= EntryFormats.OfLeaseCreators;
+    public bool MarkedRetries => _version >= EntryFormats.OfMarkedRetries;
     public bool MovedExpiry => _version >= EntryFormats.OfMovedExpiry;
     public bool NewBackupParts => _version >= EntryFormats.OfNewBackupParts;
     public bool OffsetKeys => _version >= EntryFormats.OfOffsetKeys;

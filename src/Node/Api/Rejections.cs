@@ -38,7 +38,7 @@ internal static class Rejections
             ),
             Outcome.Failed { Kind: FailureKind.AppliedElsewhere } => new Problem(
                 ProblemCode.DurabilityTimeout,
-                "an earlier attempt was applied before a site failover, and its results are not available here; "
+                "an earlier attempt was applied at another site, and its results are not available here; "
                     + "do not send it again",
                 HeaderNames.IdempotencyKey
             )
@@ -47,9 +47,9 @@ internal static class Rejections
             },
             Outcome.Failed { Kind: FailureKind.InDoubt } failed => new Problem(
                 ProblemCode.CommitTimeout,
-                $"the site {failed.Detail} may have applied an earlier attempt before its forced failover, "
-                    + "so this retry was not applied; the outcome is unknown until that site has returned "
-                    + "and its last writes have arrived",
+                $"the site {failed.Detail} may have applied an earlier attempt, so this retry was not applied: "
+                    + "check the rows. The outcome is missing here after a copy of the table, and after a forced "
+                    + "failover until that site's last writes have arrived",
                 HeaderNames.IdempotencyRepeat
             )
             {

@@ -1,10 +1,11 @@
 using System.Text;
 using RaftCluster.StateMachine.Idempotency;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
 
 // EntryApplication applies log entries to the rows. This part keeps a request with an idempotency key from being
-// applied twice: in this cluster by its stored outcome, and across a failover of sites by its Receipt.
+// applied twice: in this cluster by its stored outcome, and across sites by its Receipt.
 internal sealed partial class EntryApplication
 {
     private bool _hasWrittenSharedRows;
@@ -18,7 +19,7 @@ internal sealed partial class EntryApplication
         {
             _storedOutcomes.Count(key, position.Time, marker);
         }
-        else if (_shared.Failovers.Any && (first is null || !stored!.IsShared))
+        else if (_shared.Failovers.MayCover(key.Attempt, _entryFormat) && (first is null || !stored!.IsShared))
         {
             // An attempt that has changed nothing here may have been followed by one that another site has applied.
             first = FindReceipt(key, position.Time) ?? first;
@@ -38,8 +39,9 @@ internal sealed partial class EntryApplication
         );
 
     /// <summary>
-    /// Rejects a retry whose first attempt may be among the writes that a forced failover has left behind. This comes
-    /// before conditions and fences, whose failure would tell the client that nothing was applied.
+    /// Rejects a retry whose first attempt may be among the writes that a forced failover has left behind, or that a
+    /// copy has brought without their receipts. This comes before conditions and fences, whose failure would tell the
+    /// client that nothing was applied.
     /// </summary>
     private Outcome.Failed? FindDoubt(in AppliedPosition position, in TransactionView view, IdempotencyOptions key)
     {
@@ -82,7 +84,16 @@ internal sealed partial class EntryApplication
             }
         }
 
-        return null;
+        var copies =
+            _entryFormat < EntryFormats.OfMarkedRetries
+                ? null
+                : new Overlay(_rows, position).Find(SystemTables.Sites, RecentCopies.Key);
+        return
+            copies is not null
+            && RecentCopies.FindSource(copies, written.Select(static keys => keys.Table), key, position.Time)
+                is { } source
+            ? new Outcome.Failed(position.Revision, FailureKind.InDoubt, Operation: -1, source)
+            : null;
     }
 
     private void StoreOutcome(IdempotencyOptions key, long now, Outcome outcome)

@@ -4,8 +4,8 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.StateMachine.Idempotency;
 
 /// <summary>
-/// The outcome of a write of shared rows, which travels to other sites in the same transaction as those rows. After a
-/// failover, it keeps a retry from being applied again. Receipts are evicted apart from a site's own outcomes.
+/// The outcome of a write of shared rows, which travels to other sites in the same transaction as those rows. There it
+/// keeps a retry from being applied again. Receipts are evicted apart from a site's own outcomes.
 /// <code>
 /// in a page   = key length:u16, key, request hash:16 bytes, outcome (see <see cref="OutcomeCodec"/>)
 /// in an entry = kept for in ms:i64, kept at most:u32, as in a page

@@ -15,15 +15,22 @@ public static class StoredOutcomeLookup
     ) => Find(rows, options) is { } stored ? (stored.RequestHash, stored.Outcome) : null;
 
     /// <summary>Whether proposing the request would replay a <see cref="Receipt"/>.</summary>
-    public static bool HasReceipt(this IRowReader rows, IdempotencyOptions options, FailoverWindow failovers) =>
-        failovers.Any && Receipt.Find(options, failovers, key => Find(rows, key)) is not null;
+    public static bool HasReceipt(
+        this IRowReader rows,
+        IdempotencyOptions options,
+        FailoverWindow failovers,
+        int stateVersion
+    ) =>
+        failovers.MayCover(options.Attempt, stateVersion)
+        && Receipt.Find(options, failovers, key => Find(rows, key)) is not null;
 
     /// <summary>The outcome that applying a <see cref="KeyProbe"/> would have; null if the key is new.</summary>
-    public static Outcome? FindReplay(this IRowReader rows, IdempotencyOptions options)
+    public static Outcome? FindReplay(this IRowReader rows, IdempotencyOptions options, int stateVersion)
     {
         var stored = Find(rows, options);
         var first = stored?.RequestHash == options.RequestHash ? stored.Outcome : null;
-        if ((first is null || !stored!.IsShared) && FailoverWindow.Read(rows) is { Any: true } failovers)
+        var failovers = FailoverWindow.Read(rows);
+        if ((first is null || !stored!.IsShared) && failovers.MayCover(options.Attempt, stateVersion))
         {
             first = Receipt.Find(options, failovers, key => Find(rows, key)) ?? first;
         }

@@ -32,18 +32,18 @@ public sealed class FailoverWindow
         }
     }
 
-    /// <summary>Whether any site has ever failed over.</summary>
-    public bool Any => _until > 0;
-
     public static FailoverWindow Read(IRowReader rows) =>
         new(FailoverRow.Of(rows.Get(SystemTables.Sites, SharedRows.FailoversKey, rows.Position.Revision)));
+
+    /// <summary>Whether a request's receipt is looked up. Older entries do that only after a failover.</summary>
+    public bool MayCover(SiteAttempt attempt, int entryFormat) =>
+        _until > 0 || (attempt.FirstTriedAt != 0 && entryFormat >= EntryFormats.OfMarkedRetries);
 
     /// <summary>
     /// Whether a request is a retry if another site has applied the same one at that time. Otherwise the sites' keys
     /// are independent.
     /// </summary>
-    public bool Covers(SiteAttempt attempt, long appliedAt) =>
-        Any && (appliedAt <= _until || attempt.FirstTriedAt != 0);
+    public bool Covers(SiteAttempt attempt, long appliedAt) => attempt.FirstTriedAt != 0 || appliedAt <= _until;
 
     /// <summary>Whether this site has always been the home of a row, or without a key, of the whole table.</summary>
     internal bool WasAlwaysHome(string? self, SharedTable table, byte[]? key)

@@ -1,7 +1,5 @@
-using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Client;
 using RaftCluster.Node.Features.Sites;
-using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine.Idempotency;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Storage;
@@ -11,7 +9,7 @@ using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Features.Sites;
 
-/// <summary>A retry that a failover takes to another site is applied once, or reported as unknown.</summary>
+/// <summary>A retry that reaches another site is applied once, or reported as unknown.</summary>
 public sealed class FailoverRetryTests : IDisposable
 {
     private const string Homes = """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""";
@@ -20,8 +18,7 @@ public sealed class FailoverRetryTests : IDisposable
     private const string Counter = $"{Table}/rows/k";
     private const string Patiently = "Raft-Wait: 60s";
     private const string Retry = "Idempotency-Repeat: true; age=3600000";
-    private const string Secret = "an-administrators-token-of-the-file";
-    private const string Admin = $"Authorization: Bearer {Secret}";
+    private const string Admin = GuardedSites.Admin;
 
     private readonly string _directory = Directory.CreateTempSubdirectory("raft-retries-").FullName;
 
@@ -30,28 +27,15 @@ public sealed class FailoverRetryTests : IDisposable
     [Fact]
     public async Task Direct_and_forwarded_writes_are_replayed_at_both_sites()
     {
-        await using var eu = await StartWithTokensAsync("eu");
-        await using var us = await StartWithTokensAsync("us");
+        await using var sites = await GuardedSites.StartAsync();
+        var (eu, us) = (sites.Eu, sites.Us);
         var callers = new Dictionary<TestNode, string>();
-        foreach (var (site, other) in new[] { (eu, us), (us, eu) })
+        foreach (var site in new[] { eu, us })
         {
-            var name = OwnOf(other).Name;
-            var token = await CreateTokenAsync(site, name, """{"role":"site"}""");
-            await File.WriteAllTextAsync(
-                Path.Combine(_directory, name),
-                $"{OwnOf(site).Name} {token}",
-                TestContext.Current.CancellationToken
-            );
-            callers[site] =
-                "Authorization: Bearer " + await CreateTokenAsync(site, "shop", """{"role":"write","on":["t/k"]}""");
+            var token = await GuardedSites.CreateTokenAsync(site, "shop", """{"role":"write","on":["t/k"]}""");
+            callers[site] = $"Authorization: Bearer {token}";
         }
 
-        await eu.WriteAsync("PUT", Table, Homes, Admin);
-        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us), Admin);
-        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu), Admin);
-        await UntilAsync(async () =>
-            (await us.SendAsync("PUT", Counter, """{"n":0}""", Admin, Patiently)).Status < 300
-        );
         await WriteAsync(eu, "a");
         await WriteAsync(us, "b");
         await SwitchAsync("failover", us, eu, Admin);
@@ -77,15 +61,85 @@ public sealed class FailoverRetryTests : IDisposable
         }
     }
 
-    [Fact]
-    public async Task Keys_are_independent_until_a_failover()
+    [Theory]
+    [InlineData(10, "true", 2)]
+    [InlineData(9, null, 3)]
+    public async Task Marked_retry_is_replayed_without_a_failover(int stateVersion, string? replayed, int sum)
     {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
+        await using var eu = await StartAtAsync("eu", stateVersion);
+        await using var us = await StartAtAsync("us", stateVersion);
         await ShareAsync(Newest, eu, us);
         await AddAsync(eu, "a");
         await us.SeesAsync("k", """{"n":1}""");
-        await AddAsync(us, "a", Retry);
+
+        Assert.Equal(replayed, (await AddAsync(us, "a", Retry))["Raft-Replayed"]);
+        Assert.Equal(200, (await AddAsync(us, "never-sent", Retry)).Status);
+        Assert.Equal($$"""{"n":{{sum}}}""", (await us.GetAsync(Counter)).Text);
+    }
+
+    [Fact]
+    public async Task Marked_retry_of_a_row_with_a_home_is_replayed_without_a_failover()
+    {
+        await using var sites = await GuardedSites.StartAsync();
+        var (eu, us) = (sites.Eu, sites.Us);
+        await AddAsync(us, "forwarded", Admin);
+
+        // The receipt of this write can't reach us, so the home must recognize the retry.
+        var replicates = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var proposals = 0;
+        us.Consensus.BeforeProposal = () =>
+            Interlocked.Increment(ref proposals) == 1 ? replicates.Task : Task.CompletedTask;
+        await AddAsync(eu, "direct", Admin);
+        await UntilAsync(() => Task.FromResult(Volatile.Read(ref proposals) > 0));
+        var before = eu.Store.Applied.Index;
+        var retry = AddAsync(us, "direct", Admin, Retry);
+        await UntilAsync(() => Task.FromResult(retry.IsCompleted || eu.Store.Applied.Index > before));
+        replicates.SetResult();
+
+        Assert.Equal("true", (await retry)["Raft-Replayed"]);
+        Assert.Equal("true", (await AddAsync(eu, "forwarded", Admin, Retry))["Raft-Replayed"]);
+        Assert.Equal("""{"n":2}""", (await eu.GetAsync(Counter, Admin)).Text);
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(eu), Admin);
+        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(us), Admin);
+        Assert.Equal("true", (await AddAsync(us, "direct", Admin, Retry))["Raft-Replayed"]);
+    }
+
+    [Fact]
+    public async Task Retry_is_unknown_if_a_copy_may_have_brought_its_first_attempt()
+    {
+        await using var eu = await StartAtAsync("eu", stateVersion: 10);
+        await using var us = await StartAtAsync("us", stateVersion: 10);
+        await eu.WriteAsync("PUT", Table, Newest);
+        await AddAsync(eu, "copied");
+        await ShareAsync(Newest, eu, us);
+
+        Assert.Equal("unknown", (await AddAsync(us, "copied", Retry)).Outcome);
+
+        // The copy back has brought no row, and other tables are not affected.
+        await us.WriteAsync("PUT", "/v1/kv/unshared", "", "Idempotency-Key: kv", Retry);
+        Assert.Equal(200, (await AddAsync(eu, "never-sent", Retry)).Status);
+        await us.SeesAsync("k", """{"n":2}""");
+        using (var rows = us.Store.Read())
+        {
+            var minuteAgo = NextTime() - TimeSpan.MicrosecondsPerMinute;
+            await ProposeAsync(us, RecentCopies.Record(rows, "eu", ["t"], minuteAgo, long.MaxValue).Then[0]);
+        }
+
+        Assert.Equal(200, (await AddAsync(us, "later", "Idempotency-Repeat: true; age=0")).Status);
+        Assert.Equal("unknown", (await AddAsync(us, "ageless", "Idempotency-Repeat: true")).Outcome);
+        us.Consensus.EntryTime = static () => NextTime() + (30 * TimeSpan.MicrosecondsPerDay);
+        Assert.Equal(200, (await AddAsync(us, "ageless", "Idempotency-Repeat: true")).Status);
+    }
+
+    [Fact]
+    public async Task Unmarked_keys_are_independent_until_a_failover()
+    {
+        await using var eu = await StartAtAsync("eu", stateVersion: 10);
+        await using var us = await StartAtAsync("us", stateVersion: 10);
+        await ShareAsync(Newest, eu, us);
+        await AddAsync(eu, "a");
+        await us.SeesAsync("k", """{"n":1}""");
+        await AddAsync(us, "a");
         await eu.SeesAsync("k", """{"n":2}""");
         const string Reading = $$"""{"then":[{{Add}},{"op":"get","key":"private"}]}""";
         await eu.WriteAsync("POST", "/v1/txn", Reading, "Idempotency-Key: b");
@@ -334,19 +388,10 @@ public sealed class FailoverRetryTests : IDisposable
         }
     }
 
-    private static async Task<string> CreateTokenAsync(TestNode site, string name, string terms) =>
-        (await site.SendAsync("PUT", $"/v1/tokens/{name}", terms, Admin, Patiently))
-            .Json.GetProperty("token")
-            .GetString()!;
-
-    private Task<TestNode> StartWithTokensAsync(string site)
+    private static async Task<TestNode> StartAtAsync(string name, int stateVersion)
     {
-        var file = Path.Combine(_directory, site);
-        File.WriteAllText($"{file}.admin", Secret);
-        var security = new NodeSecurity(
-            null,
-            AdminTokens.Open($"{file}.admin", TimeProvider.System, NullLogger.Instance)
-        );
-        return StartAsync(site, options => options with { Security = security, SiteTokens = file });
+        var site = await StartAsync(name, options => options with { StateVersion = stateVersion });
+        site.Consensus.EntryFormat = stateVersion;
+        return site;
     }
 }

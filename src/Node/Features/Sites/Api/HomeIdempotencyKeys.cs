@@ -93,13 +93,13 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         var failovers = FailoverWindow.Read(rows);
         return OutcomeKeys.Any(key =>
                 rows.FindStoredOutcome(key) is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } }
-            ) || OutcomeKeys.All(key => rows.HasReceipt(key, failovers));
+            ) || OutcomeKeys.All(key => rows.HasReceipt(key, failovers, node.Consensus.StateVersion));
     }
 
     /// <summary>Whether an earlier attempt of this request may have been applied, here or at another site.</summary>
     public bool MayBeApplied(NodeServices node) => FindMarker(node) is Outcome.Replayed || WasDecidedLocally(node);
 
-    /// <summary>Whether a failover may have moved the client here since an attempt at another site.</summary>
+    /// <summary>Whether the client may have moved here since an attempt at another site.</summary>
     public bool MayHaveMoved(NodeServices node)
     {
         using var rows = node.Store.Read();

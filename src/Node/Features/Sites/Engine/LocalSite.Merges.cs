@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -97,6 +98,20 @@ internal sealed partial record LocalSite
         }
 
         return site;
+    }
+
+    /// <summary>Records in <see cref="RecentCopies"/> that tables will get rows without receipts.</summary>
+    public Task RecordCopyAsync(SiteRow site, IEnumerable<Table> tables, CancellationToken stop)
+    {
+        if (!Writable.At(Consensus.StateVersion).MarkedRetries)
+        {
+            return Task.CompletedTask;
+        }
+
+        using var rows = Store.Read();
+        var names = tables.Select(static table => table.Name).ToList();
+        var record = RecentCopies.Record(rows, site.Name, names, Now, OutcomeLimits.KeepForMs);
+        return ProposeAsync(record, EntryFormats.OfMarkedRetries, stop);
     }
 
     /// <summary>Stages changes in the store, except for the last ones, which fit into one entry.</summary>

@@ -207,6 +207,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     {
         var repairs = new ChangeChunks(MaxBytes);
         var (rowCount, differences) = CollectRepairs(table, page, repairs);
+        await (differences.Count > 0 ? local.RecordCopyAsync(site, [table], stop) : Task.CompletedTask);
 
         // Only chunks that have ended are applied, so end the last one.
         repairs.EndChunk();

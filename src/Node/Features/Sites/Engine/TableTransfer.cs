@@ -58,6 +58,9 @@ internal sealed class TableTransfer(
     /// </summary>
     private bool? _wereTablesEmpty;
 
+    /// <summary>Whether <see cref="RecentCopies"/> has this copy. One that brings no row is not recorded.</summary>
+    private bool _isRecorded;
+
     private int _tableIndex;
 
     /// <summary>Where the previous page of the current table ended; empty before its first page.</summary>
@@ -135,8 +138,15 @@ internal sealed class TableTransfer(
                 return;
             }
 
+            var missing = FindMissing(page, tables[_tableIndex]);
+            if (!_isRecorded && missing.Exists(static one => one.Change.Kind == SiteChangeKind.Row))
+            {
+                await local.RecordCopyAsync(site, localTables, stop);
+                (_isRecorded, LacksRows) = (true, true);
+            }
+
             CollectForgotten(page.Head, tables[_tableIndex]);
-            BufferMissingRows(page, tables[_tableIndex]);
+            Buffer(missing, page.Head);
             memory.Resize(_buffered.Bytes);
             MovePast(page.Head);
         }
@@ -196,24 +206,35 @@ internal sealed class TableTransfer(
             Compared = site.Compared ?? new ComparedRows(Round: 0, Ended: local.Now),
         };
 
-    /// <summary>Validates a page, and buffers the rows that this site lacks. Empty tables lack all.</summary>
-    private void BufferMissingRows(SitePage page, LinkedTable table)
+    /// <summary>Validates a page, and returns the changes that this site lacks. Empty tables lack all.</summary>
+    private List<(SiteChange Change, SharedRecord Record)> FindMissing(SitePage page, LinkedTable table)
     {
         using var rows = local.Store.Read();
         var now = local.Now;
-        foreach (var change in IncomingChanges.ParseList(page.Changes))
+        return
+        [
+            .. IncomingChanges
+                .ParseList(page.Changes)
+                .Select(change =>
+                    (Change: change, Record: IncomingChanges.ParseAndValidateCopied(change, table.Local, now, rows))
+                )
+                .Where(one =>
+                    _wereTablesEmpty == true || IncomingChanges.IsNew(rows, table.Local, one.Change.Kind, one.Record)
+                ),
+        ];
+    }
+
+    private void Buffer(List<(SiteChange Change, SharedRecord Record)> missing, PageHead head)
+    {
+        using var rows = local.Store.Read();
+        foreach (var (change, record) in missing)
         {
-            var record = IncomingChanges.ParseAndValidateCopied(change, table.Local, now, rows);
-            if (_wereTablesEmpty == true || IncomingChanges.IsNew(rows, table.Local, change.Kind, record))
-            {
-                LacksRows |= change.Kind == SiteChangeKind.Row;
-                _buffered.Add(rows, change, record);
-                _buffered.EndChunkIfFull();
-            }
+            _buffered.Add(rows, change, record);
+            _buffered.EndChunkIfFull();
         }
 
         // Empty tables are filled page by page. Only the very last page waits, to be applied with the site's row.
-        var hasMorePages = page.Head.After is not null || _tableIndex + 1 < copies.Count;
+        var hasMorePages = head.After is not null || _tableIndex + 1 < copies.Count;
         if (_wereTablesEmpty == true && hasMorePages)
         {
             _buffered.EndChunk();

@@ -1,0 +1,75 @@
+using System.Text.Json;
+
+namespace RaftCluster.StateMachine.Sites;
+
+/// <summary>
+/// The row <c>$copies</c> of <c>$sites</c>: when each table last got rows from another site's copy, which has no
+/// receipts. Times are in microseconds since 1970.
+/// </summary>
+public static class RecentCopies
+{
+    /// <summary>A retry's age omits its time in the network, so its first attempt seems later than it was.</summary>
+    private const long Transit = 10 * TimeSpan.MicrosecondsPerSecond;
+
+    public static ReadOnlySpan<byte> Key => "$copies"u8;
+
+    /// <summary>The transaction that records a copy, and forgets those whose receipts would have expired.</summary>
+    public static Transaction Record(
+        IRowReader rows,
+        string site,
+        IReadOnlyCollection<string> tables,
+        long now,
+        long keepForMs
+    )
+    {
+        var row = rows.Get(SystemTables.Sites, Key, rows.Position.Revision);
+        var kept = row is null ? [] : Read(row, now, keepForMs).Where(copy => !tables.Contains(copy.Table));
+        var json = new RowJson();
+        json.Begin('{');
+        foreach (var (table, source, time) in kept.Concat(tables.Select(table => (table, site, now))))
+        {
+            json.Begin('{', table);
+            json.Member("site", source);
+            json.Member("time", time);
+            json.End('}');
+        }
+
+        json.End('}');
+        var key = Key.ToArray();
+        return new Transaction(
+            Requires: [],
+            If:
+            [
+                Condition.OnNumber(
+                    SystemTables.Sites,
+                    key,
+                    ConditionSubject.Revision,
+                    Comparison.Equal,
+                    row?.Revision ?? 0
+                ),
+            ],
+            Then: [new Operation.Put(SystemTables.Sites, key, json.ToArray(), SystemTables.ContentType)],
+            Else: []
+        );
+    }
+
+    /// <summary>A site whose copy of these tables may have brought a retry's first attempt; null for none.</summary>
+    internal static string? FindSource(Row row, IEnumerable<string> tables, IdempotencyOptions retry, long now) =>
+        Read(row, now, retry.KeepForMs)
+            .Where(copy => retry.Attempt.FirstTriedAt <= copy.Time + Transit && tables.Contains(copy.Table))
+            .Select(static copy => copy.Site)
+            .FirstOrDefault();
+
+    private static IEnumerable<(string Table, string Site, long Time)> Read(Row row, long now, long keepForMs) =>
+        JsonElement
+            .Parse(row.Value.Span)
+            .EnumerateObject()
+            .Select(static copy =>
+                (
+                    Table: copy.Name,
+                    Site: copy.Value.GetProperty("site").GetString()!,
+                    Time: copy.Value.GetProperty("time").GetInt64()
+                )
+            )
+            .Where(copy => (now - copy.Time) / TimeSpan.MicrosecondsPerMillisecond <= keepForMs);
+}
