@@ -38,16 +38,14 @@ public static class Revocations
         }
     }
 
-    private static string? KeyOf(OverlayRow row, JsonDocument? value)
-    {
-        var name = Encoding.UTF8.GetString(row.Id.Key);
-        return value?.RootElement switch
-        {
-            null => null,
-            // Readers must not get the hash of a password.
-            { } user when user.TryGetProperty("salt", out _) => $"token/{name}",
-            { } token when token.TryGetProperty("sha256", out var hash) => $"token/{name}/{hash}",
-            _ => $"issuer/{name}",
-        };
-    }
+    /// <summary>The key under which a token's or an issuer's row is recorded once it is revoked.</summary>
+    public static string KeyOf(string name, JsonElement row) =>
+        // Readers must not get the hash of a password.
+        row.TryGetProperty("salt", out _)
+            ? $"token/{name}"
+        : row.TryGetProperty("sha256", out var hash) ? $"token/{name}/{hash}"
+        : $"issuer/{name}";
+
+    private static string? KeyOf(OverlayRow row, JsonDocument? value) =>
+        value is null ? null : KeyOf(Encoding.UTF8.GetString(row.Id.Key), value.RootElement);
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using System.Text.Json.Nodes;
 using RaftCluster.Client;
 
@@ -31,6 +32,9 @@ internal sealed record SiteContents(
     /// Whether it has state version 9: it moves guards and expiry events, and records its revocations.
     /// </summary>
     public bool HandsOver { get; private init; }
+
+    /// <summary>The permissions of the roles of etcd's API, as they are stored.</summary>
+    public Dictionary<string, string> Roles { get; private init; } = [];
 
     public IReadOnlyList<ListedLock> GuardingLocks { get; private init; } = [];
 
@@ -73,7 +77,8 @@ internal sealed record SiteContents(
         var tokens = (await client.Tokens.ListAsync(stop)).Where(static token =>
             token.Role is not (TokenRole.Site or TokenRole.Replica)
         );
-        var listed = await OrNoneAsync(ListLeasesAsync());
+        var roles = tokens.Any(static token => token.Roles is not null) ? await ListAsync("$roles", limit: null) : [];
+        var listed = await OrNoneAsync(ListAsync("$leases", MaxListedLeases));
         var leases = await ForEachAsync(
             listed.Where(static row => (bool?)JsonNode.Parse(row.Value.Span)!["implicit"] != true).Take(MaxReadLeases),
             row => client.Leases.GetAsync(long.Parse(row.Key, CultureInfo.InvariantCulture), stop)
@@ -91,6 +96,7 @@ internal sealed record SiteContents(
         )
         {
             HandsOver = (await client.Sites.ListAsync(stop)).Format >= FormatOfHandovers,
+            Roles = roles.ToDictionary(static row => row.Key, static row => Encoding.UTF8.GetString(row.Value.Span)),
             GuardingLocks = await OrNoneAsync(ListGuardingLocksAsync()),
             Leases = [.. leases.Select(static one => one.Result).OfType<LeaseStatus>()],
             HasMoreLeases =
@@ -99,11 +105,11 @@ internal sealed record SiteContents(
                 || leases.Any(static one => one.Result is { Rows.Count: >= MaxLeaseRows }),
         };
 
-        async Task<IReadOnlyList<Row>> ListLeasesAsync() =>
+        async Task<IReadOnlyList<Row>> ListAsync(string table, int? limit) =>
             [
                 .. await client
-                    .Table("$leases")
-                    .ListAsync(new RangeQuery { PageSize = 1000, Limit = MaxListedLeases }, cancellation: stop)
+                    .Table(table)
+                    .ListAsync(new RangeQuery { PageSize = 1000, Limit = limit }, cancellation: stop)
                     .ToListAsync(stop),
             ];
 

@@ -200,7 +200,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         );
     }
 
-    /// <returns>The exit code if the site that will serve would lose events or fail reads; otherwise null.</returns>
+    /// <returns>The exit code if the switch would lose events, fail reads or change access; else null.</returns>
     private async Task<int?> CheckAsync(
         CommandContext context,
         RaftClusterClient client,
@@ -221,6 +221,17 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
             return (failure with { Hint = $"{failure.Hint} Add --no-check to skip the check." }).Report(
                 terminal,
                 context.Json
+            );
+        }
+
+        if (isReal && open.Find(static gap => gap.ConcernsAccess) is { } access)
+        {
+            return context.Fail(
+                ExitCodes.ReplicasDiffer,
+                "sites-differ",
+                $"{access.Name} differs between the sites, so {target} could give revoked access back; no rows have "
+                    + "changed their home site",
+                "Apply each revocation at both sites. Add --ignore NAME if the difference is intended."
             );
         }
 

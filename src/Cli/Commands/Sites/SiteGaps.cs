@@ -22,6 +22,9 @@ internal sealed record SiteGap(string State, string Name, string? Detail = null)
     /// <summary>Whether shared tables would lose events or protection, or their reads would fail.</summary>
     internal bool ConcernsSharedRows { get; init; }
 
+    /// <summary>Whether the sites disagree on who may do what. Neither side is known to be the current one.</summary>
+    internal bool ConcernsAccess => State == Differs && Name.Split('/')[0] is "token" or "role" or "issuer";
+
     [JsonIgnore]
     public bool IsOpen => State is Missing or Differs;
 }
@@ -46,6 +49,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
                 .Except(source.Tokens.Select(static token => token.Info.Name))
                 .Where(name => !source.Revoked.Contains($"token/{name}"))
                 .Select(name => new SiteGap(SiteGap.Note, $"token/{name}", $"only {target.Name} accepts it")),
+            .. source.Roles.Select(role => OfRole(role.Key, role.Value)),
             .. source.Issuers.Select(OfIssuer),
             .. source.Subscriptions.Select(OfSubscription),
             .. source.Subscriptions.Select(OfDeadLetters),
@@ -223,12 +227,18 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         new(
             SiteGap.Differs,
             name,
-            $"{target.Name} has revoked it, so it is not copied: revoke it at {source.Name} too, or recreate it"
+            $"{target.Name} has revoked it, so it is not copied: revoke it at {source.Name} too"
         );
 
     private SiteGap? OfToken(TokenInfo token, string? exported)
     {
-        if (exported is null || token.Expires <= now)
+        // An expired token matters only if the target still accepts its secret.
+        var (other, existing) = target.Tokens.FirstOrDefault(one => one.Info.Name == token.Name);
+        var hasSameSecret =
+            exported is not null
+            && existing is not null
+            && SiteContents.SecretOf(existing) == SiteContents.SecretOf(exported);
+        if (exported is null || (token.Expires <= now && (!hasSameSecret || other.Expires <= now)))
         {
             return null;
         }
@@ -237,7 +247,6 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         var isOfEtcd = token.Roles is not null || JsonNode.Parse(exported)!["salt"] is not null;
 
         // A token that the source has replaced is revoked first, which makes room for its successor.
-        var existing = target.Tokens.FirstOrDefault(one => one.Info.Name == token.Name).Exported;
         return (source.Revoked.Contains(name) ? null : existing) switch
         {
             _ when target.Revoked.Contains(name) => NotRevived(name),
@@ -250,15 +259,38 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             {
                 Create = () => target.Client.Tokens.ImportAsync(token.Name, exported, stop),
             },
-            var there when isOfEtcd || there == exported => null,
-            var there when SiteContents.SecretOf(there) == SiteContents.SecretOf(exported) => new(
+            _ when !hasSameSecret => new(
                 SiteGap.Differs,
                 name,
-                $"it has other rights or limits at {target.Name}: change them there, or recreate it at {source.Name}"
+                "it has a different secret at each site: revoke the outdated one, and have the other copied"
             ),
-            _ => new(SiteGap.Differs, name, $"it has a different secret: revoke it at {target.Name} to have it copied"),
+            _ when TextOf(other) != TextOf(token) => new(
+                SiteGap.Differs,
+                name,
+                "it has other rights or limits at each site: apply each restriction at both"
+            ),
+            _ => null,
         };
+
+        static string TextOf(TokenInfo one) =>
+            JsonSerializer.Serialize(
+                one with
+                {
+                    Revision = 0,
+                    Roles = [.. (one.Roles ?? []).Order(StringComparer.Ordinal)],
+                },
+                CliJson.Default.TokenInfo
+            );
     }
+
+    private SiteGap? OfRole(string name, string permissions) =>
+        target.Roles.GetValueOrDefault(name, permissions) == permissions
+            ? null
+            : new(
+                SiteGap.Differs,
+                $"role/{name}",
+                "it has other permissions at each site: apply each restriction at both"
+            );
 
     private SiteGap? OfIssuer(IssuerInfo issuer)
     {
@@ -273,7 +305,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             var there when TextOf(there) != TextOf(issuer) => new(
                 SiteGap.Differs,
                 name,
-                $"give it the same definition at {target.Name}"
+                "it has other keys, rules or denied users at each site: apply each restriction at both"
             ),
             { KeyIds: [], Error: { } error } => new(
                 SiteGap.Differs,

@@ -467,7 +467,8 @@ public sealed class SiteFailoverTests
             lines[..6].Select(static line => line.Split(':')[0])
         );
         await RunAsync(us, "site check eu --ignore token/ops");
-        await RunAsync(us, "site failover eu --yes");
+        await RunAsync(us, "site failover eu --yes", ExitCodes.ReplicasDiffer);
+        await RunAsync(us, "site failover eu --yes --ignore token/ops");
         await us.SetAsync("a", """{"n":1}""");
         await us.WriteAsync("GET", $"{Table}/rows?index=by-n");
         Assert.Single(

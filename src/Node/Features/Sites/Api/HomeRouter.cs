@@ -105,6 +105,11 @@ internal static class HomeRouter
             return ofCopy;
         }
 
+        if (StandbyCredential.WhyRejected(request, rows) is { } outdated)
+        {
+            return Rejected(route, outdated);
+        }
+
         if (found?.Definition is not { Homes.IsEmpty: false } definition)
         {
             return null;

@@ -80,6 +80,9 @@ internal readonly struct PageFeatures
     /// <summary>It accepts forwarded writes that carry the sender's run (<see cref="SiteRow.Run"/>).</summary>
     public bool Runs => _format >= PageFormats.Sixth;
 
+    /// <summary>It checks the callers of a standby's forwarded writes (<c>StandbyCredential</c>).</summary>
+    public bool StandbyCallers => _format >= PageFormats.Seventh;
+
     /// <summary>The features of a page format, or of the merge rules' version with that number. Null means 1.</summary>
     public static PageFeatures Of(int? format) => new(format ?? PageFormats.First);
 }

@@ -331,7 +331,11 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 PageFeatures.Of(site.Format).Runs && call.Api.Get<SiteService>().ReadLiveRun() is { } id
                     ? $" {SiteIds.Text(id)}"
                     : "";
-            headers.Add((HeaderNames.FromSite, HomeRouter.LocalSiteOf(call.Api) + hash + position + run));
+            var by =
+                PageFeatures.Of(site.Format).StandbyCallers && StandbyCredential.Of(call) is { } credential
+                    ? SendingSite.CredentialPrefix + credential
+                    : "";
+            headers.Add((HeaderNames.FromSite, HomeRouter.LocalSiteOf(call.Api) + hash + position + run + by));
         }
 
         return headers;

@@ -1,0 +1,139 @@
+using System.Text;
+using RaftCluster.Cli;
+using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Features.SignIn;
+using RaftCluster.Tests.Node.Http;
+using static RaftCluster.Tests.Node.Features.Sites.GuardedSites;
+using static RaftCluster.Tests.Node.Features.Sites.SiteFailoverTests;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Features.Sites;
+
+/// <summary>Neither a switch of sites nor a standby lets a caller write whose access one site has ended.</summary>
+public sealed class FailoverAccessTests
+{
+    private static readonly TestKey _leaked = new("leaked");
+    private static readonly TestKey _key = new("key");
+
+    [Theory]
+    [InlineData("{'deny':['eve']}", false)]
+    [InlineData("{'rules':[{'role':'read'}]}", false)]
+    [InlineData("{}", true)]
+    public async Task Changed_issuer_stops_the_standby_and_the_failback(string change, bool withdrawsKey)
+    {
+        await using var sites = await GuardedSites.StartAsync();
+        var (eu, us) = (sites.Eu, sites.Us);
+        var expires = DateTimeOffset.UtcNow.AddHours(1).ToUnixTimeSeconds();
+        var eve = _leaked.Sign($$"""{"iss":"shop","aud":"raft","sub":"eve","exp":{{expires}}}""");
+        await DefineIssuerAsync(eu, "{}", _leaked, _key);
+        await RunAsync(us, $"site failover eu --yes --create {sites.AsAdmin}");
+        Assert.Equal(200, await WriteAsync(eu, eve));
+
+        await DefineIssuerAsync(us, change, withdrawsKey ? [_key] : [_leaked, _key]);
+
+        Assert.Equal(503, await WriteAsync(eu, eve));
+        var report = await RunAsync(us, $"site failback eu --yes --create {sites.AsAdmin}", ExitCodes.ReplicasDiffer);
+        Assert.Contains("differs  issuer/shop", report, StringComparison.Ordinal);
+        await DefineIssuerAsync(eu, change, withdrawsKey ? [_key] : [_leaked, _key]);
+        await RunAsync(us, $"site failback eu --yes {sites.AsAdmin}");
+        Assert.InRange(await WriteAsync(eu, eve), 401, 403);
+    }
+
+    [Fact]
+    public async Task Standby_forwards_no_write_of_a_revoked_or_narrowed_token()
+    {
+        await using var sites = await GuardedSites.StartAsync();
+        var (eu, us) = (sites.Eu, sites.Us);
+        var tokens = new List<string>();
+        foreach (var name in (string[])["kept", "revoked", "replaced", "narrowed", "own"])
+        {
+            tokens.Add(await CreateTokenAsync(eu, name, """{"role":"write"}"""));
+        }
+
+        await RunAsync(us, $"site failover eu --yes --create --ignore token/own {sites.AsAdmin}");
+        await us.WriteAsync("DELETE", "/v1/tokens/revoked", null, Admin);
+        await CreateTokenAsync(us, "replaced", """{"role":"write"}""");
+        var narrowed = (await us.GetAsync("/v1/tables/$tokens/rows/narrowed", Admin)).Text;
+        await us.WriteAsync(
+            "PUT",
+            "/v1/tokens/narrowed",
+            narrowed.Replace("write", "read", StringComparison.Ordinal),
+            Admin
+        );
+
+        var statuses = await Task.WhenAll(tokens.Select(token => WriteAsync(eu, token)));
+        var transaction = await eu.SendAsync(
+            "POST",
+            "/v1/txn",
+            """{"then":[{"op":"delete","table":"t","key":"k"}]}""",
+            $"Authorization: Bearer {tokens[1]}",
+            "Idempotency-Key: once"
+        );
+
+        Assert.Equal([200, 503, 503, 503, 200], statuses);
+        Assert.Equal(("not-home", "not-applied"), (transaction.Code, transaction.Outcome));
+        var failback = $"site failback eu --yes --create {sites.AsAdmin}";
+        Assert.Contains(
+            "token/narrowed differs",
+            await RunAsync(us, failback, ExitCodes.ReplicasDiffer),
+            StringComparison.Ordinal
+        );
+        await RunAsync(us, $"{failback} --ignore token/narrowed");
+    }
+
+    [Theory]
+    [InlineData("{'role':'monitor','roles':{'app':#}}", "false", null)]
+    [InlineData("{'role':'monitor','roles':{'app':#}}", "true", "role/app")]
+    [InlineData("{'role':'admin','roles':{'app':#}}", "false", "token/ann")]
+    [InlineData("{'role':'monitor','roles':{'app':#,'more':#}}", "false", "token/ann")]
+    public async Task Other_rights_of_a_user_of_etcd_stop_a_failover(string user, string mayWrite, string? differs)
+    {
+        await using var eu = await TestSites.StartAsync("eu");
+        await using var us = await TestSites.StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await StoreAsync(eu, "{'role':'monitor','roles':{'app':#}}", "false", secret: '0');
+        await StoreAsync(us, user, mayWrite, secret: '1');
+
+        var report = await RunAsync(
+            us,
+            "site failover eu --yes",
+            differs is null ? ExitCodes.Ok : ExitCodes.ReplicasDiffer
+        );
+
+        Assert.Contains(differs is null ? "us serves" : $"differs  {differs}", report, StringComparison.Ordinal);
+
+        static async Task StoreAsync(TestNode site, string user, string mayWrite, char secret)
+        {
+            var role = $"{{'permissions':[{{'key':'YQ==','read':true,'write':{mayWrite}}}]}}";
+            await ProposeAsync(site, Put(SystemTables.Roles, "app", role), Put(SystemTables.Roles, "more", role));
+
+            // A grant names the revision that has created its role.
+            var granted = user[..^1]
+                .Replace("#", $"{site.RowsOf(SystemTables.Roles)[0].Created}", StringComparison.Ordinal);
+            var password = $"'sha256':'{new string(secret, 64)}','salt':'{secret}0','rounds':1";
+            await ProposeAsync(site, Put(SystemTables.Tokens, "ann", $"{granted},{password}}}"));
+        }
+
+        static Operation.Put Put(string table, string key, string json) =>
+            new(
+                table,
+                Encoding.UTF8.GetBytes(key),
+                Encoding.UTF8.GetBytes(json.Replace('\'', '"')),
+                SystemTables.ContentType
+            );
+    }
+
+    private static Task DefineIssuerAsync(TestNode site, string change, params TestKey[] keys)
+    {
+        var jwks = string.Join(',', keys.Select(static key => key.Jwk()));
+        var issuer = TestKey.Json(
+            $"{{'rules':[{{'role':'write'}}],'keys':{{'keys':[{jwks}]}},'issuer':'shop','audience':'raft'}}"
+        );
+        return site.WriteAsync("PUT", "/v1/issuers/shop", TestKey.Patched(issuer, change).ToJsonString(), Admin);
+    }
+
+    private static async Task<int> WriteAsync(TestNode site, string token) =>
+        (
+            await site.SendAsync("PUT", $"{Table}/rows/k", "{}", $"Authorization: Bearer {token}", "Raft-Wait: 60s")
+        ).Status;
+}
