@@ -237,6 +237,45 @@ public sealed class DepartureTests
     }
 
     [Fact]
+    public async Task Site_does_not_leave_before_its_initial_copy()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"]}""");
+        await eu.SetAsync("first-row", "{}");
+        await CutAsync(eu, us);
+        us.Consensus.Answer = static entry =>
+            entry.Span.IndexOf("first-row"u8) < 0 ? null : new RaftCluster.Node.Consensus.Proposal.NotLeader();
+        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu));
+        await us.HasTableAsync("t");
+
+        Assert.Equal("table-conflict", (await us.SendAsync("PUT", Table, Unshared)).Code);
+
+        us.Consensus.Answer = null;
+        await us.SeesAsync("first-row", "{}");
+        await us.WriteAsync("PUT", Table, Unshared);
+        await LinkAsync(eu, us);
+        await HasSitesAsync(eu, "");
+    }
+
+    [Fact]
+    public async Task Third_site_leaves_only_by_force_while_it_cannot_reach_the_owner()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareAsync(Three, eu, us, ap);
+        await SiteFailoverTests.SeparateAsync(eu, ap);
+
+        var refusal = await SiteFailoverTests.RunAsync(ap, "table unshare t", ExitCodes.Rejected);
+
+        Assert.Contains("the link to eu is stalled", refusal, StringComparison.Ordinal);
+        await SiteFailoverTests.RunAsync(ap, "table unshare t --force");
+        await LinkAsync(eu, ap);
+        await HasSitesAsync(eu, "eu us");
+    }
+
+    [Fact]
     public async Task Owner_that_leaves_hands_the_table_to_the_next_site()
     {
         await using var eu = await StartAsync("eu");

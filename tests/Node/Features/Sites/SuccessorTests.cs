@@ -361,7 +361,7 @@ public sealed class SuccessorTests
     {
         foreach (var site in sites)
         {
-            await site.WriteAsync("PUT", Table, Unshared);
+            await site.WriteAsync("PUT", $"{Table}?force=true", Unshared);
             await site.WriteAsync("DELETE", Table);
         }
     }

@@ -59,6 +59,16 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
         }
 
         if (
+            !isForced
+            && existing is { Definition.Sites.IsEmpty: false }
+            && definition.Sites.IsEmpty
+            && CheckLeaving(rows, existing) is { } unheard
+        )
+        {
+            return unheard;
+        }
+
+        if (
             node.Options.StrictTakeover
             && existing is { Definition.Sites.IsEmpty: false }
             && (isForced || !definition.Homes.IsEmpty)
@@ -85,4 +95,41 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
 
     public IReadOnlyList<ConflictView> ListConflicts(IRowReader rows, Table table, byte[]? start, int maxRows) =>
         SharedConflicts.Read(rows, table, start, maxRows);
+
+    /// <summary>Rejects the end of a table's sharing that the other sites could miss or misread.</summary>
+    private ValidationError? CheckLeaving(IRowReader rows, Table table)
+    {
+        var (sites, others) = (table.Definition.Sites, SiteRow.ReadAll(rows).Others);
+        var hasCopied = others.Any(site => site.Copied.Any(copy => copy.Table == table.Name));
+        foreach (var site in others.Where(site => site.Id != 0 && sites.Contains(site.Name)))
+        {
+            // Leaving is how an operator resolves a table that can't be replicated.
+            if (service.LinkOf(site.Name) is not { Fault: null or { Reason: not LinkReason.Definition } } link)
+            {
+                continue;
+            }
+
+            // A departure is announced and recognized only by the record of a copy, at either end.
+            var isOwner = site.Name == sites[0];
+            var advertised = link.AdvertisedTables.FirstOrDefault(one => one.Name == table.Name);
+            var isUnrecorded = !hasCopied && advertised?.CopiedRequesterBase != table.Definition.Sharing.Base;
+
+            // An owner that has not heard of it may invite this site again, through a third one.
+            var hasThirdSite = sites.Length > 2 || others.Length > 1;
+            var why =
+                isUnrecorded && (isOwner || advertised is not null) ? "before the initial copy has finished"
+                : isOwner && hasThirdSite && link.HasFailed(site) ? $"while the link to {site.Name} is stalled"
+                : null;
+            if (why is not null)
+            {
+                return new ValidationError(
+                    "sites",
+                    $"can't be removed {why}, because the other sites could keep this one in the table: try again "
+                        + "later, or unshare the table with --force"
+                );
+            }
+        }
+
+        return null;
+    }
 }
