@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 using System.Text.Json.Nodes;
 using RaftCluster.Client;
 
@@ -32,9 +31,6 @@ internal sealed record SiteContents(
     /// Whether it has state version 9: it moves guards and expiry events, and records its revocations.
     /// </summary>
     public bool HandsOver { get; private init; }
-
-    /// <summary>The permissions of the roles of etcd's API, as they are stored.</summary>
-    public Dictionary<string, string> Roles { get; private init; } = [];
 
     public IReadOnlyList<ListedLock> GuardingLocks { get; private init; } = [];
 
@@ -77,8 +73,7 @@ internal sealed record SiteContents(
         var tokens = (await client.Tokens.ListAsync(stop)).Where(static token =>
             token.Role is not (TokenRole.Site or TokenRole.Replica)
         );
-        var roles = tokens.Any(static token => token.Roles is not null) ? await ListAsync("$roles", limit: null) : [];
-        var listed = await OrNoneAsync(ListAsync("$leases", MaxListedLeases));
+        var listed = await OrNoneAsync(ListLeasesAsync());
         var leases = await ForEachAsync(
             listed.Where(static row => (bool?)JsonNode.Parse(row.Value.Span)!["implicit"] != true).Take(MaxReadLeases),
             row => client.Leases.GetAsync(long.Parse(row.Key, CultureInfo.InvariantCulture), stop)
@@ -96,7 +91,6 @@ internal sealed record SiteContents(
         )
         {
             HandsOver = (await client.Sites.ListAsync(stop)).Format >= FormatOfHandovers,
-            Roles = roles.ToDictionary(static row => row.Key, static row => Encoding.UTF8.GetString(row.Value.Span)),
             GuardingLocks = await OrNoneAsync(ListGuardingLocksAsync()),
             Leases = [.. leases.Select(static one => one.Result).OfType<LeaseStatus>()],
             HasMoreLeases =
@@ -105,11 +99,11 @@ internal sealed record SiteContents(
                 || leases.Any(static one => one.Result is { Rows.Count: >= MaxLeaseRows }),
         };
 
-        async Task<IReadOnlyList<Row>> ListAsync(string table, int? limit) =>
+        async Task<IReadOnlyList<Row>> ListLeasesAsync() =>
             [
                 .. await client
-                    .Table(table)
-                    .ListAsync(new RangeQuery { PageSize = 1000, Limit = limit }, cancellation: stop)
+                    .Table("$leases")
+                    .ListAsync(new RangeQuery { PageSize = 1000, Limit = MaxListedLeases }, cancellation: stop)
                     .ToListAsync(stop),
             ];
 

@@ -23,7 +23,7 @@ internal sealed record SiteGap(string State, string Name, string? Detail = null)
     internal bool ConcernsSharedRows { get; init; }
 
     /// <summary>Whether the sites disagree on who may do what. Neither side is known to be the current one.</summary>
-    internal bool ConcernsAccess => State == Differs && Name.Split('/')[0] is "token" or "role" or "issuer";
+    internal bool ConcernsAccess => State == Differs && Name.Split('/')[0] is "token" or "issuer";
 
     [JsonIgnore]
     public bool IsOpen => State is Missing or Differs;
@@ -49,7 +49,6 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
                 .Except(source.Tokens.Select(static token => token.Info.Name))
                 .Where(name => !source.Revoked.Contains($"token/{name}"))
                 .Select(name => new SiteGap(SiteGap.Note, $"token/{name}", $"only {target.Name} accepts it")),
-            .. source.Roles.Select(role => OfRole(role.Key, role.Value)),
             .. source.Issuers.Select(OfIssuer),
             .. source.Subscriptions.Select(OfSubscription),
             .. source.Subscriptions.Select(OfDeadLetters),
@@ -282,15 +281,6 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
                 CliJson.Default.TokenInfo
             );
     }
-
-    private SiteGap? OfRole(string name, string permissions) =>
-        target.Roles.GetValueOrDefault(name, permissions) == permissions
-            ? null
-            : new(
-                SiteGap.Differs,
-                $"role/{name}",
-                "it has other permissions at each site: apply each restriction at both"
-            );
 
     private SiteGap? OfIssuer(IssuerInfo issuer)
     {

@@ -82,17 +82,16 @@ public sealed class FailoverAccessTests
     }
 
     [Theory]
-    [InlineData("{'role':'monitor','roles':{'app':#}}", "false", null)]
-    [InlineData("{'role':'monitor','roles':{'app':#}}", "true", "role/app")]
-    [InlineData("{'role':'admin','roles':{'app':#}}", "false", "token/ann")]
-    [InlineData("{'role':'monitor','roles':{'app':#,'more':#}}", "false", "token/ann")]
-    public async Task Other_rights_of_a_user_of_etcd_stop_a_failover(string user, string mayWrite, string? differs)
+    [InlineData("{'role':'monitor','roles':{'app':#}}", null)]
+    [InlineData("{'role':'admin','roles':{'app':#}}", "token/ann")]
+    [InlineData("{'role':'monitor','roles':{'app':#,'more':#}}", "token/ann")]
+    public async Task Other_rights_of_a_user_of_etcd_stop_a_failover(string user, string? differs)
     {
         await using var eu = await TestSites.StartAsync("eu");
         await using var us = await TestSites.StartAsync("us");
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
-        await StoreAsync(eu, "{'role':'monitor','roles':{'app':#}}", "false", secret: '0');
-        await StoreAsync(us, user, mayWrite, secret: '1');
+        await StoreAsync(eu, "{'role':'monitor','roles':{'app':#}}", secret: '0');
+        await StoreAsync(us, user, secret: '1');
 
         var report = await RunAsync(
             us,
@@ -102,10 +101,10 @@ public sealed class FailoverAccessTests
 
         Assert.Contains(differs is null ? "us serves" : $"differs  {differs}", report, StringComparison.Ordinal);
 
-        static async Task StoreAsync(TestNode site, string user, string mayWrite, char secret)
+        static async Task StoreAsync(TestNode site, string user, char secret)
         {
-            var role = $"{{'permissions':[{{'key':'YQ==','read':true,'write':{mayWrite}}}]}}";
-            await ProposeAsync(site, Put(SystemTables.Roles, "app", role), Put(SystemTables.Roles, "more", role));
+            const string Role = "{'permissions':[{'key':'YQ==','read':true,'write':false}]}";
+            await ProposeAsync(site, Put(SystemTables.Roles, "app", Role), Put(SystemTables.Roles, "more", Role));
 
             // A grant names the revision that has created its role.
             var granted = user[..^1]
