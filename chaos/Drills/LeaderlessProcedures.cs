@@ -104,7 +104,12 @@ internal static class LeaderlessProcedures
         _ = drill.Page(Majority).Says("can exit with code 4");
         foreach (var table in Ledger.WithoutLeader.Append("lone"))
         {
-            var accepted = await desk.RunAsync(accept.Replace(("carts", table)) with { ExitCode = null });
+            var accepted = await desk.RunAsync(
+                accept.Replace(("carts", table)) with
+                {
+                    ExitCode = table == Ledger.Sharded ? null : 0,
+                }
+            );
             DrillException.ThrowUnless(accepted.ExitCode is 0 or 4, $"the loss was not accepted: {accepted.All}");
         }
 

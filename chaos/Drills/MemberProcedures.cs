@@ -174,7 +174,9 @@ internal static class MemberProcedures
             await CanStopAsync(drill, down);
             await down.KillAsync();
             await ReaddressAsync(drill, down);
-            await TellMoveAsync(drill, down);
+            await drill.Operator.RepeatAsync(
+                page["raftctl member move"].Plus($"{down.Id} --url {down.Url} --peer {down.Peer}")
+            );
             down.Start();
         });
     }
@@ -197,8 +199,7 @@ internal static class MemberProcedures
             host.Start(host.Unit.Without("--join").With(others).Plus(page["--strict-addresses=false"].Text));
         }
 
-        _ = page.Says("run `raftctl member move` for each learner");
-        await TellMoveAsync(drill, drill.Learner);
+        _ = page.Says("Start the other nodes with the new `--join`");
         await drill.ReadyAsync(drill.Hosts);
         await drill.MembersAsync();
         _ = await drill.Operator.RunAsync(page["raftctl status"].Plus(Access.AsOperator));
@@ -206,11 +207,6 @@ internal static class MemberProcedures
         _ = page.Says("run `raftctl site add` again");
         await drill.OtherSite.LinkAsync();
     }
-
-    private static Task TellMoveAsync(Drill drill, Host host) =>
-        drill.Operator.RepeatAsync(
-            drill.Page(Addresses)["raftctl member move"].Plus($"{host.Id} --url {host.Url} --peer {host.Peer}")
-        );
 
     /// <summary>Gives a stopped host a new address, with a certificate for it.</summary>
     private static async Task ReaddressAsync(Drill drill, Host host)
