@@ -116,7 +116,7 @@ public sealed class PlainTypeTests : AccountTests
     }
 
     [Fact]
-    public async Task Property_that_a_constructor_may_derive_is_rejected_and_never_read_outdated()
+    public async Task Property_that_a_constructor_may_derive_is_rejected()
     {
         await StoreAsync("{'text':'new text','words':['old']}");
 

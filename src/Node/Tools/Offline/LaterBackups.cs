@@ -231,7 +231,7 @@ internal sealed class LaterBackups(
 
             // Another incarnation began at or before its oldest file. It never had what was created after that.
             var shared = incarnation is null ? _start : files.Min(one => one.Revision);
-            access.Observe(rows, Math.Min(shared, access.Position.Revision));
+            access.Observe(rows, Math.Min(shared, access.Position.Revision), incarnation);
             return true;
         }
         catch (Exception failed) when (IsFaultOfFile(failed))

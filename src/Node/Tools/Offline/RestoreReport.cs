@@ -117,7 +117,9 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         output.WriteLine("cursors of the cluster that was backed up are rejected there");
         StartCommands.Print(output, data, identity);
         output.WriteLine($"Run the first node as the directory's owner, {ProcessUser.Name}.");
-        output.WriteLine("A test copy must not archive to the same place: it would add a second incarnation there.");
+        output.WriteLine(
+            "A test copy must not save backups to the same place: it would add a second incarnation there."
+        );
         if (restored.Subscriptions > 0)
         {
             output.WriteLine("Its subscriptions are paused: 'raftctl subscription list' shows them.");

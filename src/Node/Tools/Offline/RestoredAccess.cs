@@ -14,6 +14,8 @@ namespace RaftCluster.Node.Tools.Offline;
 /// </summary>
 internal sealed class RestoredAccess
 {
+    private const string Deleted = "it was deleted";
+
     private static readonly string[] _tables = [SystemTables.Tokens, SystemTables.Roles, SystemTables.Issuers];
 
     private readonly Dictionary<(string Table, string Name), Credential> _credentials = [];
@@ -63,7 +65,7 @@ internal sealed class RestoredAccess
             own.Lose(
                 later switch
                 {
-                    _ when later.Value is null || later.Created != own.Created => Reduction.Removal("it was deleted"),
+                    _ when later.Value is null || later.Created != own.Created => Reduction.Removal(Deleted),
                     { Table: SystemTables.Tokens } => ReducedRights.OfToken(value, later.Value),
                     { Table: SystemTables.Roles } => ReducedRights.OfRole(value, later.Value),
                     _ => ReducedIssuer.Of(value, later.Value),
@@ -74,16 +76,20 @@ internal sealed class RestoredAccess
 
     /// <summary>Takes away what later rows lack.</summary>
     /// <param name="shared">The last revision that their history can have in common with the restored one.</param>
-    public void Observe(IRowReader later, long shared)
+    /// <param name="incarnation">The name of their incarnation; null for the restored one.</param>
+    public void Observe(IRowReader later, long shared, string? incarnation)
     {
         var revision = later.Position.Revision;
         foreach (var ((table, name), own) in _credentials)
         {
             var key = Encoding.UTF8.GetBytes(name);
-            var row = later.Get(table, key, revision);
-            if (row is not null || own.Created <= shared)
+            if (later.Get(table, key, revision) is { } row)
             {
-                Observe(new SystemChange(revision, table, key, row?.Created ?? 0, row?.Value.ToArray()));
+                Observe(new SystemChange(revision, table, key, row.Created, row.Value.ToArray()));
+            }
+            else if (own.Value is not null && own.Created <= shared && MayHaveHad(later, table, key, own.Created))
+            {
+                own.Lose(Reduction.Removal(incarnation is null ? Deleted : $"the later {incarnation} lacks it"));
             }
         }
 
@@ -181,6 +187,10 @@ internal sealed class RestoredAccess
 
     private IEnumerable<KeyValuePair<(string Table, string Name), Credential>> Reduced =>
         _credentials.Where(one => one.Value.Reasons.Length > 0);
+
+    /// <summary>A test copy of an older backup has used the row's revision for something else.</summary>
+    private static bool MayHaveHad(IRowReader later, string table, byte[] key, long created) =>
+        created < later.OldestRevision || later.Get(table, key, created) is not null;
 
     private static Operation ChangeOf(string table, string name, byte[]? value) =>
         value is null

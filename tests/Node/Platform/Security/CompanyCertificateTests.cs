@@ -115,7 +115,7 @@ public sealed class CompanyCertificateTests : IDisposable
     [InlineData(false, true, true, "CN=intermediate is missing", "append it to the node's --tls-cert")]
     [InlineData(true, false, true, "CN=intermediate is missing", "web.crt")]
     [InlineData(true, true, false, "CN=root is missing", "add it to the client's CA file")]
-    public async Task Client_that_waits_for_a_download_names_the_certificate_and_its_file(
+    public async Task Client_that_waits_for_a_download_names_the_certificate(
         bool nodeIsWhole,
         bool clientIsWhole,
         bool hasCa,

@@ -179,6 +179,25 @@ public sealed class RestoredAccessTests : IDisposable
     }
 
     [Fact]
+    public async Task Busy_test_copy_of_an_older_backup_revokes_nothing()
+    {
+        _live.Do(Put(Tokens, "monday", _writer.ToJson()));
+        _live.Checkpoint(_folder.Sub("copy"));
+        _live.Do(Put(Tokens, "tuesday", _writer.ToJson()), Put(SystemTables.Issuers, "id", IssuerOf("'deny':[]")));
+        var (first, file) = await ArchiveAsync(_live, BackupFiles.Header);
+        using var copy = RowStore.Open(_folder.Sub("copy"));
+        copy.Do(Entries.Put("a", "1"));
+        copy.Do(Entries.Put("a", "2"));
+        var later = first.CreatedAt.AddHours(1);
+        await ArchiveAsync(copy, first with { ClusterId = "2222222222222222", Epoch = 2, CreatedAt = later });
+
+        await RestoreAsync(file);
+
+        Assert.Equal(["monday", "tuesday"], Restored(Tokens).Keys);
+        Assert.Single(Restored(SystemTables.Issuers));
+    }
+
+    [Fact]
     public async Task Incarnation_that_shares_no_token_still_revokes()
     {
         _live.Do(Put(SystemTables.Issuers, "id", IssuerOf("'deny':[]")));
