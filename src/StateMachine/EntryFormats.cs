@@ -40,6 +40,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know <see cref="SystemTables.Dropped"/>.</summary>
     public const byte OfDroppedNames = 9;
 
+    /// <summary>The oldest format whose readers know the recorded changes of a shared table's definition.</summary>
+    public const byte OfUnitedDefinitions = 10;
+
     /// <summary>The oldest format whose readers know that a table may have no leader.</summary>
     public const byte OfLeaderless = 4;
 

@@ -37,6 +37,8 @@ internal static class DefinitionWriter
     /// <summary>The form that is stored in <c>$tables</c>. The same definition always gives the same bytes.</summary>
     public static byte[] Stored(TableDefinition definition) => TextOf(definition, Form.Stored);
 
+    public static void WriteStored(Utf8JsonWriter json, Column column) => Write(json, column, Form.Stored);
+
     private static byte[] TextOf(TableDefinition definition, Form form) =>
         JsonText.Write(json =>
         {

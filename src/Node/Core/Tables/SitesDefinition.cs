@@ -12,7 +12,8 @@ namespace RaftCluster.Node.Core.Tables;
 /// does so.
 /// </summary>
 /// <param name="Edition">
-/// Increases when the definition changes. All sites adopt the definition with the highest edition.
+/// Increases when the list of sites changes, and with any change while a site has a release that knows no
+/// <see cref="Changes"/>. All sites adopt the definition with the highest edition.
 /// </param>
 /// <param name="Since">The last revision before the sharing.</param>
 /// <param name="Base">
@@ -26,6 +27,9 @@ internal readonly record struct TableSharing(long Edition, long Since, ulong Bas
 {
     /// <summary>Null unless this site made the definition's last change, and did so during a failover.</summary>
     public FailoverChange? OwnChange { get; init; }
+
+    /// <summary>The JSON of the changes of columns and quotas, which the sites unite; null for none.</summary>
+    public string? Changes { get; init; }
 }
 
 /// <summary>A change of a definition that another site may have changed too, as its owner.</summary>
@@ -156,6 +160,7 @@ internal static class SitesDefinition
         {
             // Merged columns in a table that is not shared need the format that has the uploads of devices.
             { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge } => EntryFormats.OfUploads,
+            { Sharing.Changes: not null } => EntryFormats.OfUnitedDefinitions,
             { Sharing.IsHeld: true } => EntryFormats.OfBlockedHomes,
             _ => EntryFormats.OfSharedTables,
         };
@@ -209,6 +214,12 @@ internal static class SitesDefinition
                 json.WriteString("author", change.SiteId.ToString("x16", CultureInfo.InvariantCulture));
             }
 
+            if (definition.Sharing.Changes is { } changes)
+            {
+                json.WritePropertyName("changes");
+                json.WriteRawValue(changes, skipInputValidation: true);
+            }
+
             json.WriteEndObject();
         }
     }
@@ -225,6 +236,7 @@ internal static class SitesDefinition
                 OwnChange = sharing.TryGetProperty("turn", out var turn)
                     ? new FailoverChange(turn.GetInt64(), ReadId(sharing, "author"))
                     : null,
+                Changes = sharing.TryGetProperty("changes", out var changes) ? changes.GetRawText() : null,
             }
             : default;
 

@@ -51,6 +51,12 @@ internal static class StoredDefinition
         };
     }
 
+    public static Column ReadColumn(string stored)
+    {
+        using var document = JsonDocument.Parse(stored, StrictJson.Options);
+        return ReadColumn(document.RootElement);
+    }
+
     private static FormerColumn ReadFormer(JsonElement column) =>
         new(
             column.GetProperty("name").GetString()!,
@@ -67,7 +73,7 @@ internal static class StoredDefinition
             column.TryGetProperty("format", out var format) ? format.GetString() : null
         );
         return new Column(
-            column.GetProperty("name").GetString()!,
+            column.GetProperty("name").GetString() ?? "",
             type,
             column.GetProperty("nullable").GetBoolean(),
             column.TryGetProperty("default", out var defaultValue) ? DefinitionReader.ReadDefault(defaultValue) : null,

@@ -54,7 +54,7 @@ public sealed class DefinitionSyncTests
     {
         const string Other = "/v1/tables/other";
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
+        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
         await eu.WriteAsync("PUT", Other, """{"sites":["eu","us"]}""");
         await ShareAsync(Limited(10), eu, us);
         await eu.SetAsync("gone", "{}");

@@ -34,7 +34,7 @@ public sealed class SharedIndexTests
     }
 
     [Fact]
-    public async Task Index_fails_when_another_site_drops_its_column()
+    public async Task Index_goes_when_another_site_drops_its_column()
     {
         const string Other = """{"name":"n","type":"number","nullable":true}""";
         await using var eu = await StartAsync("eu");
@@ -46,7 +46,7 @@ public sealed class SharedIndexTests
         await eu.SetAsync("a", """{"n":1}""");
 
         await us.SeesAsync("a", """{"n":1}""");
-        Assert.Equal("failed", (await us.StateAsync("s")).State());
+        Assert.Equal("""{"items":[]}""", (await us.GetAsync("/v1/tables/t/indexes")).Text);
     }
 
     [Fact]

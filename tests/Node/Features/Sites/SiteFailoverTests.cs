@@ -91,7 +91,7 @@ public sealed class SiteFailoverTests
             (await us.GetAsync("/metrics")).Text,
             StringComparison.Ordinal
         );
-        Assert.Equal(409, (await eu.SendAsync("PUT", $"{Table}/columns/c", Nullable)).Status);
+        Assert.Equal(409, (await eu.SendAsync("DELETE", $"{Table}/columns/n")).Status);
         await us.WriteAsync("PUT", $"{Table}/columns/c", Nullable);
         await RunAsync(eu, "site failover us --yes", ExitCodes.Rejected);
 
@@ -103,7 +103,7 @@ public sealed class SiteFailoverTests
         }
 
         Assert.Equal(3, eu.RowsOf().Count);
-        Assert.Equal(409, (await us.SendAsync("PUT", $"{Table}/columns/d", Nullable)).Status);
+        Assert.Equal(409, (await us.SendAsync("DELETE", $"{Table}/columns/n")).Status);
         await eu.WriteAsync("PUT", $"{Table}/columns/d", Nullable);
     }
 
@@ -160,7 +160,7 @@ public sealed class SiteFailoverTests
     public async Task Definition_of_the_active_site_wins_after_a_forced_failover()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
+        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
         await ShareAsync(Columns, eu, us);
         await SeparateAsync(eu, us);
         await RunAsync(us, "site failover eu --force --yes");
@@ -185,7 +185,7 @@ public sealed class SiteFailoverTests
     public async Task Definition_of_the_active_site_wins_over_a_lost_acting_owner(string firstFailover)
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
+        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
         await ShareAsync(Columns, eu, us);
         await RunAsync(us, firstFailover);
         await us.SetAsync("a", "{}");
@@ -214,7 +214,7 @@ public sealed class SiteFailoverTests
     public async Task Later_failover_wins_with_a_lower_equal_or_higher_edition(bool isUnheard, int changes)
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
+        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
         await ShareAsync(Columns, eu, us);
         await (isUnheard ? Task.CompletedTask : RunAsync(us, "site failover eu --yes"));
         await SeparateAsync(eu, us);
@@ -238,7 +238,7 @@ public sealed class SiteFailoverTests
     public async Task Replicated_changes_survive_opposite_failovers_without_a_warning()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
+        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
         await ShareAsync(Columns, eu, us);
         foreach (var (active, standby, column) in new[] { (us, eu, "a"), (eu, us, "b"), (us, eu, "c") })
         {

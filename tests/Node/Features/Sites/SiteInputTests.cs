@@ -63,7 +63,7 @@ public sealed class SiteInputTests
     public async Task Definition_changed_on_both_sides_stops_the_table_until_they_agree()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
+        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
         await CutAsync(eu, us);
         await eu.WriteAsync("PUT", Path, Limited(10));

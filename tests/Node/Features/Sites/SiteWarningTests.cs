@@ -113,7 +113,7 @@ public sealed class SiteWarningTests
     public async Task Table_with_a_ttl_that_was_suspended_is_warned_of_as_a_gap()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
+        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
         await ShareAsync(With("a"), eu, us);
         await us.SetAsync("job?ttl=1h", "{}");
         await us.WriteAsync("PUT", $"{Table}?force=true", With("b"));

@@ -25,10 +25,11 @@ internal sealed class TakeoverChecks(IRowReader rows, Table table, TableDefiniti
         return
             after.Sites.Contains(owner)
             && SiteRow.Read(rows, owner)?.HasCopyOf(table) == true
+            && after.Sharing.Edition != _before.Sharing.Edition
             && !SitesDefinition.IsSameShape(_before, after)
             ? new ValidationError(
                 "sites",
-                $"includes the table's owner {owner}, which would stop replicating after this change, and "
+                $"includes the table's owner {owner}, which may stop replicating after this change, and "
                     + $"--strict-takeover is set. Change the table there, or run 'raftctl site failover {owner} "
                     + "--force' first"
             )

@@ -5,14 +5,11 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.Node.Features.Sites;
 
-/// <summary>Keeps this site's indexes working when the table's owner makes their columns nullable.</summary>
+/// <summary>Adapts this site's indexes when another site drops their columns, or makes them nullable.</summary>
 internal static class AdoptedIndexes
 {
-    /// <summary>
-    /// The operations that follow the new definition. A hidden null would make an entry wrong, so if the rows have one,
-    /// or a former column may still send one, the indexes are left to fail.
-    /// </summary>
-    public static Operation[] Widen(LocalSite local, Table? known, TableDefinition after, CancellationToken stop)
+    /// <summary>The operations that follow the new definition.</summary>
+    public static Operation[] Adapt(LocalSite local, Table? known, TableDefinition after, CancellationToken stop)
     {
         if (known is null || !Writable.At(local.Consensus.StateVersion).EnsuredTables)
         {
@@ -20,6 +17,19 @@ internal static class AdoptedIndexes
         }
 
         using var rows = local.Store.Read();
+        var drops =
+            from index in TableIndex.Of(rows, known.Name, rows.Position.Revision)
+            where index.Columns.Any(column => after.Find(column.Name) is null)
+            select new Operation.DefineIndex(known.Name, index.Name, Columns: [], IsUnique: false);
+        return [.. drops, .. Widen(rows, known, after, stop)];
+    }
+
+    /// <summary>
+    /// A hidden null would make an entry wrong, so if the rows have one, or a former column may still send one, the
+    /// indexes are left to fail.
+    /// </summary>
+    private static Operation[] Widen(IRowReader rows, Table known, TableDefinition after, CancellationToken stop)
+    {
         List<Column> widened =
         [
             .. from index in TableIndex.Of(rows, known.Name, rows.Position.Revision)

@@ -27,6 +27,9 @@ internal sealed record AdvertisedTable(
     /// <summary>The text of its <see cref="TableLineage"/>; null when it has none.</summary>
     public string? Lineage { get; init; }
 
+    /// <summary>The text of its <see cref="DefinitionChanges"/>; null for none. Older releases ignore it.</summary>
+    public string? Changes { get; init; }
+
     /// <summary>
     /// Returns a definition as the text that is sent to other sites. Every page needs all definitions, so texts are
     /// cached. Local fields are left out. <c>IsHeld</c> only blocks writes at this site while it catches up.
@@ -40,7 +43,7 @@ internal sealed record AdvertisedTable(
                     DefinitionWriter.Stored(
                         source with
                         {
-                            Sharing = source.Sharing with { IsHeld = false, OwnChange = null },
+                            Sharing = source.Sharing with { IsHeld = false, OwnChange = null, Changes = null },
                             ChangedDefaults = [],
                             FormerColumns = [],
                             IsEnsured = false,

@@ -6,14 +6,14 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// Compares a table's local definition with another site's, and chooses the one to store here. Normally only the
-/// table's owner (the first of its sites) changes the definition. That raises its edition (a counter of its changes),
-/// and the other sites adopt the higher one. <see cref="DefinitionSync"/> calls this once it knows that the two are the
-/// same table. Without it, the sites' columns would drift apart, and one could not read the other's rows.
+/// Compares a table's local definition with another site's, and chooses the one to store here. Only the table's
+/// owner (the first of its sites) makes the changes that <see cref="UnitedDefinitions"/> does not cover. Each raises
+/// the edition, and the other sites adopt the higher one. <see cref="DefinitionSync"/> calls this once it knows that
+/// the two are the same table.
 /// </summary>
 /// <remarks>
-/// Example: <c>orders</c> has the sites A and B, so A is its owner. When A adds a column, its edition rises from 1 to
-/// 2, and B adopts that definition from the next page (replication response), whose head lists A's definitions. If B
+/// Example: <c>orders</c> has the sites A and B, so A is its owner, and B is below state version 10. When A adds a
+/// column, its edition rises from 1 to 2, and B adopts that definition from the next page (replication response). If B
 /// has meanwhile forced a different change, both have edition 2, and the link skips the table until an operator makes
 /// the definitions equal.
 /// </remarks>
@@ -62,7 +62,9 @@ internal sealed class DefinitionChooser(LocalSite local)
         if (!AreCompatible(pair, localTable, isJoining) || WouldLoseEnsuredColumns(name, pair, head))
         {
             var advice = ShareAdvice.OfDifferent(name, pair.Local, remote, pair.RemoteSite);
-            return UniteEnsured(name, pair, isJoining) ?? throw new LinkException(LinkReason.Definition, advice);
+            return UniteEnsured(name, pair, isJoining)
+                ?? RaiseForOlderSite(pair, head)
+                ?? throw new LinkException(LinkReason.Definition, advice);
         }
 
         if (IsOwnerDroppedByMistake(pair, localTable, head))
@@ -123,6 +125,20 @@ internal sealed class DefinitionChooser(LocalSite local)
             }
             : null;
     }
+
+    /// <summary>
+    /// A site of an older release follows only editions. The owner raises one for the changes that were made without
+    /// one, before that site was known to be old.
+    /// </summary>
+    private TableDefinition? RaiseForOlderSite(DefinitionPair pair, PageHead head) =>
+        pair is { Local.Sharing: { Changes: not null } sharing, HaveSameEdition: true, HaveSameOwner: true }
+        && !PageFeatures.Of(head.Site.Format).UnitedDefinitions
+        && local.ReadFailovers().OwnerOf(pair.Local, pair.LocalSite) == pair.LocalSite
+            ? pair.Local with
+            {
+                Sharing = sharing with { Edition = sharing.Edition + 1 },
+            }
+            : null;
 
     private bool IsFirstMeetingOfEnsured(string name, DefinitionPair pair)
     {

@@ -13,7 +13,10 @@ namespace RaftCluster.Node.Features.Sites;
 /// <item>parses the other site's definition (<see cref="RemoteDefinitions"/>);</item>
 /// <item>ignores the table if this site has chosen not to share it with that site;</item>
 /// <item>checks that the two tables have more in common than their name (<see cref="LineageTracker"/>);</item>
-/// <item>creates or updates the local table (<see cref="DefinitionChooser"/>), and records that the two merge.</item>
+/// <item>
+/// creates or updates the local table (<see cref="UnitedDefinitions"/>, then <see cref="DefinitionChooser"/>), and
+/// records that the two merge.
+/// </item>
 /// </list>
 /// </summary>
 /// <remarks>
@@ -24,6 +27,7 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
 {
     private readonly RemoteDefinitions _remoteDefinitions = new();
     private readonly LineageTracker _lineages = new(local);
+    private readonly UnitedDefinitions _unions = new(local);
     private readonly DefinitionChooser _chooser = new(local);
     private readonly RivalDefinitions _rivals = new(local, log);
 
@@ -158,6 +162,7 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
             }
 
             // 4. Create or update the local table. A newly shared one that "is joining" accepts the other's owner.
+            (localTable, remote) = await _unions.UniteAsync(self, head, advertised, localTable, remote, stop);
             if (
                 localTable is not null
                 && !isJoining
@@ -169,6 +174,7 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
             }
             else if (_chooser.Choose(advertised.Name, localTable, remote, self, head, isJoining) is { } newDefinition)
             {
+                newDefinition = _unions.Complete(self, head, advertised, localTable, newDefinition);
                 await _rivals.ReportIfLostAsync(self.Name, site, localTable, newDefinition, stop);
                 localTable = await local.DefineAsync(advertised.Name, localTable, newDefinition, stop);
             }

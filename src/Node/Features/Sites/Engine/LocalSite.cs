@@ -106,11 +106,13 @@ internal sealed partial record LocalSite(
     )
     {
         // This site can't tell how the owner has lost a column, so it never takes one for dropped.
+        var before = WithMissedColumns(known?.Definition ?? definition, definition);
         definition = definition with
         {
+            ChangedDefaults = definition.IsFree ? [] : ChangedDefaults.After(before, definition),
             IsEnsured = known is { Definition.IsEnsured: true },
             FormerColumns = Writable.At(Consensus.StateVersion).EnsuredTables
-                ? FormerColumn.After(known?.Definition, definition, named: null)
+                ? FormerColumn.After(before, definition, named: null)
                 : [],
         };
         var put = new Operation.Put(
@@ -122,11 +124,29 @@ internal sealed partial record LocalSite(
 
         // The revision 0 requires that the table does not exist yet.
         var unchanged = new TableRequirement(table, known?.Revision ?? 0);
-        var widening = AdoptedIndexes.Widen(this, known, definition, stop);
-        var define = new Transaction(Requires: [unchanged], If: [], Then: [put, .. widening], Else: []);
+        var ofIndexes = AdoptedIndexes.Adapt(this, known, definition, stop);
+        var define = new Transaction(Requires: [unchanged], If: [], Then: [put, .. ofIndexes], Else: []);
         _ = await ProposeAsync(define, SitesDefinition.EntryFormatOf(definition), stop);
         return FindTable(table);
     }
+
+    /// <summary>
+    /// Adds the columns that were added and dropped again without this site's knowledge, because rows may have their
+    /// values. A column that it still has takes its last form.
+    /// </summary>
+    private static TableDefinition WithMissedColumns(TableDefinition before, TableDefinition after) =>
+        before.IsFree || after.Sharing.Changes is null
+            ? before
+            : before with
+            {
+                Columns =
+                [
+                    .. DefinitionChanges
+                        .Of(after)
+                        .Dropped.Where(one => before.Find(one.Name) is not null || before.FindFormer(one.Name) is null)
+                        .UnionBy(before.Columns, static column => column.Name),
+                ],
+            };
 
     /// <summary>Writes a transaction, in the oldest entry format that has shared tables.</summary>
     /// <returns>The revision afterwards.</returns>

@@ -71,6 +71,9 @@ internal readonly struct PageFeatures
     /// <summary>It issues and accepts session tokens that are valid at other sites too.</summary>
     public bool Sessions => _format >= PageFormats.Fourth;
 
+    /// <summary>It unites concurrent changes of a definition (<see cref="DefinitionChanges"/>).</summary>
+    public bool UnitedDefinitions => _format >= PageFormats.Seventh;
+
     /// <summary>It can be a standby, and takes its own steps of a <see cref="SiteFailover"/>.</summary>
     public bool Failovers => _format >= PageFormats.Fifth;
 

@@ -57,7 +57,7 @@ internal sealed class RemoteDefinitions
     }
 
     /// <summary>Validates a definition as if a client had sent it, and checks that it names both sites.</summary>
-    private static ValidationError? Validate(
+    public static ValidationError? Validate(
         string table,
         TableDefinition definition,
         string localSite,

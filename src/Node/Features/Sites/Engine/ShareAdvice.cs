@@ -106,6 +106,11 @@ internal static class ShareAdvice
                 + $"{local.Conflicts.Name()}: to follow it, run 'raftctl table unshare {table}', and then "
                 + $"{HowToShare(table, remote, remoteSite)}";
 
+    /// <summary>Two sites have changed a table's columns concurrently, and no definition has both changes.</summary>
+    public static string OfContradiction(string table, ValidationError fault, string owner) =>
+        $"both sites have changed the table {table}, and the definitions differ: {fault.Path} {fault.Detail}. At the "
+        + $"table's owner, {owner}, drop such a column, or give it the type any if only the types differ";
+
     /// <summary>
     /// The advice if one site has left a table, and shares a later one of the same name. Keeping the earlier table
     /// takes extra steps, because the site that left it can rejoin only a new sharing of it.

@@ -25,8 +25,8 @@ namespace RaftCluster.Node.Features.Sites;
 internal static class SharingChange
 {
     /// <summary>
-    /// After a forced failover, a change raises the edition by this much. It then wins over the changes that the lost
-    /// owner has not sent, where equal editions would stop the table.
+    /// After a forced failover, an edition is this much higher. It then wins over the editions that the lost owner has
+    /// not sent, where equal ones would stop the table.
     /// </summary>
     private const int StepPastLostOwner = 1000;
 
@@ -246,7 +246,7 @@ internal static class SharingChange
 
         after = after with { Homes = homes };
         return before is { Sites.IsEmpty: false }
-            ? ContinueSharing(before, self, failovers, isForced, ref after)
+            ? ContinueSharing(rows, before, failovers, isForced, ref after)
             : StartSharing(rows, currentTable, self, ref after);
     }
 
@@ -362,59 +362,70 @@ internal static class SharingChange
             : null;
     }
 
-    /// <summary>Changes a table that stays shared. Only its owner may do that, unless the change is forced.</summary>
+    /// <summary>
+    /// Changes a table that stays shared. Only its owner may do that, unless the change is forced, or only widens a
+    /// table whose sites all unite their changes.
+    /// </summary>
     private static ValidationError? ContinueSharing(
+        IRowReader rows,
         TableDefinition before,
-        string self,
         KnownFailovers failovers,
         bool isForced,
         ref TableDefinition after
     )
     {
         // Homes are not compared, and moving one needs neither the owner nor a new edition: each has its own counter.
-        var isUnchanged = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
+        var self = OwnSite.Read(rows)!;
+        var (hasSameShape, hasSameSites) = (
+            SitesDefinition.IsSameShape(before, after),
+            before.Sites.SequenceEqual(after.Sites)
+        );
+        var unites = PageFeatures.Of(PageFormats.OfAll(rows, after.Sites)).UnitedDefinitions;
+        var owner = failovers.OwnerOf(before, self.Name);
+        if (!(hasSameShape && hasSameSites) && owner != self.Name)
+        {
+            if (isForced)
+            {
+                // This site becomes the owner, by moving to the front.
+                after = after with
+                {
+                    Sites = [self.Name, .. after.Sites.Remove(self.Name)],
+                };
+            }
+            else if (!(unites && hasSameSites && DefinitionChanges.OnlyWidens(before, after)))
+            {
+                return NotOwner(before.Sites[0], owner, unites);
+            }
+        }
+
         var step = failovers.OfStandby(before.Sites[0], before) is { IsForced: true } ? StepPastLostOwner : 1;
-        after = after with { Sharing = NextSharing(before.Sharing, isUnchanged, isForced, step) };
-        var owner = failovers.OwnerOf(before, self);
-        if (isUnchanged || owner == self)
+        var needsEdition = !before.Sites.SequenceEqual(after.Sites) || !(unites || (hasSameShape && hasSameSites));
+        var sharing = before.Sharing with
         {
-            return null;
-        }
-
-        if (owner != before.Sites[0] && !isForced)
-        {
-            return new ValidationError(
-                "sites",
-                $"names {before.Sites[0]} first, which has failed over: change the table at {owner}"
-            );
-        }
-
-        // This site is not the owner, so the change is rejected unless it is forced. A forced one makes this site the
-        // owner, by moving it to the front. If the former owner has changed the table too, the sites then see two
-        // definitions with different owners, and report that.
-        after = after with
-        {
-            Sites = [self, .. after.Sites.Remove(self)],
+            Edition = before.Sharing.Edition + (needsEdition ? step : 0),
+            // After a restore or a rollback, IsHeld blocks the writes to the rows whose home this site is, until it has
+            // caught up with all other sites. Forcing an unchanged definition is how an operator lifts that block.
+            IsHeld = before.Sharing.IsHeld && !(isForced && hasSameShape && hasSameSites),
         };
-        return isForced
-            ? null
-            : new ValidationError(
-                "sites",
-                $"names {before.Sites[0]} first, so that site owns the table's definition: change it there, and the "
-                    + "others follow. If that site is lost permanently, add force=true"
-            );
-    }
 
-    /// <summary>The sharing state of a table that stays shared. A changed definition gets the next edition.</summary>
-    private static TableSharing NextSharing(TableSharing sharing, bool isUnchanged, bool isForced, int step)
-    {
-        if (!isUnchanged)
+        // Once a table has recorded changes, it records all, or an earlier one would win over this one.
+        if (!hasSameShape && (unites || sharing.Changes is not null))
         {
-            return sharing with { Edition = sharing.Edition + step };
+            sharing = sharing with { Changes = DefinitionChanges.Of(before).Record(before, after, self.Id).ToText() };
         }
 
-        // After a restore or a rollback, IsHeld blocks the writes to the rows whose home this site is, until it has
-        // caught up with all other sites. Forcing an unchanged definition is how an operator lifts that block.
-        return isForced ? sharing with { IsHeld = false } : sharing;
+        after = after with { Sharing = sharing };
+        return null;
     }
+
+    private static ValidationError NotOwner(string first, string owner, bool unites) =>
+        new(
+            "sites",
+            owner == first
+                ? $"names {first} first, so that site owns the table's definition: change it there, and the others "
+                    + $"follow. If that site is lost, run 'raftctl site failover {first} --force' first. Other sites "
+                    + "can only add and widen columns and raise quotas"
+                    + (unites ? "" : ", once all have state version 10")
+                : $"names {first} first, which has failed over: change the table at {owner}"
+        );
 }

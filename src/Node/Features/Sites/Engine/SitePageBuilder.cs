@@ -209,6 +209,7 @@ internal sealed partial class SitePageBuilder
             )
             {
                 Lineage = lineageOf(table.Name),
+                Changes = table.Definition.Sharing.Changes,
             }),
         ];
 

@@ -1,0 +1,208 @@
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Text;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Shared;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.Node.Features.Sites;
+
+// A column has three settings: whether it exists, its kind, and its default. Only adding or dropping the column writes
+// the first. So a drop wins over a concurrent change of the column, but not over another site's adding a column of that
+// name. A setting that has never been changed is not stored, and keeps the value of the definition's edition.
+internal sealed partial class DefinitionChanges
+{
+    private const string Exists = "exists:";
+    private const string Kind = "kind:";
+    private const string Default = "default:";
+    private const string Order = "order";
+    private const string MaxRows = "maxRows";
+    private const string MaxBytes = "maxBytes";
+
+    // The values of Exists. That of a dropped column is the column as it was.
+    private const string New = "new";
+    private const string Returned = "returned";
+
+    /// <summary>No column's name has this character.</summary>
+    private const char Separator = ':';
+
+    /// <summary>The dropped columns, as they last were.</summary>
+    public IEnumerable<Column> Dropped =>
+        from rivals in _changes
+        where rivals.Key.StartsWith(Exists, StringComparison.Ordinal) && !rivals.Any(one => IsPresent(one.Value))
+        select ColumnOf(rivals.First().Value);
+
+    /// <summary>Whether a column accepts and shows all values of an earlier one.</summary>
+    public static bool Accepts(Column column, Column earlier) =>
+        column.Merge == earlier.Merge
+        && WiderType(column.Type, earlier.Type) == column.Type
+        && (column.Nullable || !earlier.Nullable);
+
+    /// <summary>Whether a change is one that ensure could make, and so takes nothing from any client.</summary>
+    public static bool OnlyWidens(TableDefinition before, TableDefinition after) =>
+        (after.MaxRows == before.MaxRows || after.MaxRows > before.MaxRows)
+        && (after.MaxBytes == before.MaxBytes || after.MaxBytes > before.MaxBytes)
+        && ColumnsOf(before)
+            .All(old =>
+                after.Find(old.Name) is { } column
+                && Accepts(column, old)
+                && (old.Default is null || DefaultOf(old) == DefaultOf(column))
+            );
+
+    /// <summary>Whether a site has added a column without knowing of one of that name.</summary>
+    public bool IsNew(string column) => ValuesOf(Exists + column).Contains(New);
+
+    public bool HasChanged(string column) => _changes.Contains(Kind + column);
+
+    /// <summary>Adds the differences between two definitions, as changes that a site has made.</summary>
+    public DefinitionChanges Record(TableDefinition before, TableDefinition after, ulong author)
+    {
+        var earlier = SettingsOf(before).ToHashSet();
+        var changed = SettingsOf(after).Where(setting => !earlier.Contains(setting));
+        var added =
+            from column in ColumnsOf(after)
+            where before.Find(column.Name) is null
+            select (Exists + column.Name, _changes.Contains(Exists + column.Name) ? Returned : New);
+        var dropped = ColumnsOf(before)
+            .Where(column => after.Find(column.Name) is null)
+            .SelectMany(static column =>
+                new[] { (Exists + column.Name, TextOf(column)), (Kind + column.Name, ""), (Default + column.Name, "") }
+            );
+        return Set(changed.Concat(added).Concat(dropped), author);
+    }
+
+    /// <summary>Gives a definition these changes. Of concurrent values it takes the widest.</summary>
+    /// <returns>The name of a column whose values contradict each other; null if there is none.</returns>
+    public string? ApplyTo(TableDefinition table, out TableDefinition changed)
+    {
+        changed = table with
+        {
+            MaxRows = QuotaOf(MaxRows, table.MaxRows),
+            MaxBytes = QuotaOf(MaxBytes, table.MaxBytes),
+            Sharing = table.Sharing with { Changes = ToText() },
+        };
+        if (table.IsFree)
+        {
+            return null;
+        }
+
+        var columns = ImmutableArray.CreateBuilder<Column>();
+        var names = ValuesOf(Order)
+            .SelectMany(static order => order.Split(Separator))
+            .Union(table.Columns.Select(static column => column.Name));
+        foreach (var name in names)
+        {
+            var current = table.Find(name);
+            var exists = ValuesOf(Exists + name) is [_, ..] states ? states.Exists(IsPresent) : current is not null;
+            if (!exists)
+            {
+                continue;
+            }
+
+            if (Widest(VersionsOf(Kind + name, current)) is not { } column)
+            {
+                return name;
+            }
+
+            columns.Add(column with { Default = FirstDefaultThatFits(column, VersionsOf(Default + name, current)) });
+        }
+
+        changed = changed with { Columns = columns.ToImmutable() };
+        return null;
+    }
+
+    private static bool IsPresent(string exists) => exists is New or Returned;
+
+    private static ImmutableArray<Column> ColumnsOf(TableDefinition table) => table.IsFree ? [] : table.Columns;
+
+    private static IEnumerable<(string Setting, string Value)> SettingsOf(TableDefinition table) =>
+        [
+            (MaxRows, table.MaxRows?.ToString(CultureInfo.InvariantCulture) ?? ""),
+            (MaxBytes, table.MaxBytes?.ToString(CultureInfo.InvariantCulture) ?? ""),
+            (Order, string.Join(Separator, ColumnsOf(table).Select(static column => column.Name))),
+            .. ColumnsOf(table).Select(static column => (Kind + column.Name, TextOf(column with { Default = null }))),
+            .. ColumnsOf(table).Select(static column => (Default + column.Name, DefaultOf(column))),
+        ];
+
+    private static string DefaultOf(Column column) =>
+        column.Default is null
+            ? ""
+            : TextOf(new Column(column.Name, ColumnKind.Any, Nullable: true, column.Default, ValueInOlderRows: null));
+
+    private static string TextOf(Column column) =>
+        Encoding.UTF8.GetString(JsonText.Write(json => DefinitionWriter.WriteStored(json, column)));
+
+    private static Column ColumnOf(string text) => StoredDefinition.ReadColumn(text);
+
+    private static bool IsValid(Change change) =>
+        change.Setting.Split(Separator, 2) switch
+        {
+            [MaxRows or MaxBytes] => change.Value == "" || LimitOf(change.Value) is not null,
+            [var part, var name] when part + Separator == Exists => IsPresent(change.Value)
+                || ColumnOf(change.Value).Name == name,
+            [_, var name] => change.Value == "" || ColumnOf(change.Value).Name == name,
+            _ => true,
+        };
+
+    private static long? LimitOf(string text) =>
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var limit) ? limit : null;
+
+    private long? QuotaOf(string setting, long? current) =>
+        ValuesOf(setting) switch
+        {
+            [] => current,
+            var limits => limits.Contains("") ? null : limits.Max(LimitOf),
+        };
+
+    private List<Column> VersionsOf(string setting, Column? current) =>
+        _changes.Contains(setting) ? [.. ValuesOf(setting).Where(static text => text != "").Select(ColumnOf)]
+        : current is null ? []
+        : [current];
+
+    /// <summary>The narrowest column that accepts the values of all; null if there is none.</summary>
+    private static Column? Widest(List<Column> versions)
+    {
+        if (versions is not [var first, ..])
+        {
+            return null;
+        }
+
+        var type = versions.Exists(static one => one.Type == ColumnKind.Any)
+            ? ColumnKind.Any
+            : versions.Aggregate((ColumnKind?)first.Type, static (all, one) => WiderType(all, one.Type));
+        List<byte[]> inOlderRows = [.. versions.Select(static one => one.ValueInOlderRows).OfType<byte[]>()];
+
+        // Writes to a sum, a set or a map store this value as their common start, so it must be the same at all sites.
+        var startsDiffer =
+            first.Merge != ColumnRule.Newest && inOlderRows.Exists(one => !one.AsSpan().SequenceEqual(inOlderRows[0]));
+        return type is null || startsDiffer || versions.Exists(one => one.Merge != first.Merge)
+            ? null
+            : first with
+            {
+                Type = type,
+                Nullable = versions.Exists(static one => one.Nullable),
+                ValueInOlderRows = inOlderRows.FirstOrDefault(),
+            };
+    }
+
+    /// <summary>Two formats of one type give the type without a format.</summary>
+    private static ColumnKind? WiderType(ColumnKind? one, ColumnKind other) =>
+        one == other ? other
+        : one == ColumnKind.Any || other == ColumnKind.Any ? ColumnKind.Any
+        : one?.Name == other.Name ? ColumnKind.Find(other.Name)
+        : null;
+
+    private static ColumnDefault? FirstDefaultThatFits(Column column, List<Column> versions)
+    {
+        foreach (var version in versions.Where(static one => one.Default is not null))
+        {
+            var withDefault = column with { Default = version.Default };
+            if (DefinitionReader.ConvertDefault(ref withDefault) is null)
+            {
+                return withDefault.Default;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,205 @@
+using RaftCluster.Tests.Node.Http;
+using static RaftCluster.Tests.Node.Features.Sites.SiteFailoverTests;
+using static RaftCluster.Tests.Node.Features.Sites.TestSites;
+
+namespace RaftCluster.Tests.Node.Features.Sites;
+
+/// <summary>Any site adds a column, and concurrent changes of a definition are united.</summary>
+public sealed class UnitedDefinitionsTests
+{
+    private const string Two = """{"sites":["eu","us"],"columns":[{"name":"n","type":"number","default":0}]}""";
+    private const string Three = """{"sites":["eu","us","ap"],"columns":[{"name":"n","type":"number","default":0}]}""";
+    private const string Text = """{"type":"string","nullable":true}""";
+    private const string Number = """{"type":"number","nullable":true}""";
+
+    [Theory]
+    [InlineData("\"newest\"")]
+    [InlineData("\"home\",\"home\":{\"\":\"eu\"}")]
+    public async Task Site_that_is_not_the_owner_ensures_a_column_first(string rule)
+    {
+        await using var eu = await StartStrictAsync("eu");
+        await using var us = await StartStrictAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"columns":[],"conflicts":{{rule}} }""", eu, us);
+
+        await EnsureAsync(us, "city");
+
+        await HasColumnsAsync("city", eu, us);
+        await eu.SetAsync("k", """{"city":"Oslo"}""");
+        await us.SeesAsync("k", """{"city":"Oslo"}""");
+        Assert.Equal(("eu us", "eu us"), (await SitesAsync(eu), await SitesAsync(us)));
+    }
+
+    [Theory]
+    [InlineData("DELETE", "/columns/n", null)]
+    [InlineData("PUT", "/columns/n", """{"type":"number","default":1}""")]
+    [InlineData("PUT", "", """{"columns":[{"name":"n","type":"number","default":0}],"maxRows":1}""")]
+    public async Task Only_the_owner_takes_something_away(string verb, string path, string? body)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+
+        var rejected = await us.SendAsync(verb, Table + path, body);
+
+        Assert.Equal("table-conflict", rejected.Code);
+        Assert.DoesNotContain("force=true", rejected.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Forced_failover_loses_no_change_of_either_site()
+    {
+        await using var eu = await StartStrictAsync("eu");
+        await using var us = await StartStrictAsync("us");
+        await ShareAsync(Two, eu, us);
+        await SeparateAsync(eu, us);
+        await EnsureAsync(eu, "phone");
+        await eu.WriteAsync("PUT", $"{Table}/columns/n", """{"type":"number","default":7}""");
+        await eu.SetAsync("e", """{"phone":"1"}""");
+        await RunAsync(us, "site failover eu --force --yes");
+        await EnsureAsync(us, "city");
+        await us.WriteAsync("PUT", $"{Table}/columns/n", """{"type":"number","default":0,"nullable":true}""");
+
+        await LinkAsync(eu, us);
+
+        await us.SeesAsync("e", """{"n":7,"city":null,"phone":"1"}""");
+        await us.SetAsync("null", """{"n":null}""");
+        await us.SetAsync("default", "{}");
+        await eu.SeesAsync("default", """{"n":7,"city":null,"phone":null}""");
+        Assert.Empty((await eu.WarningsAsync()).Concat(await us.WarningsAsync()));
+    }
+
+    [Theory, Long]
+    [InlineData(0, 1, 2)]
+    [InlineData(1, 2, 0)]
+    [InlineData(2, 0, 1)]
+    [InlineData(2, 1, 0)]
+    public async Task Three_sites_agree_whichever_meet_first(int first, int second, int last)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        TestNode[] sites = [eu, us, ap];
+        await ShareAsync(Three, sites);
+        await Task.WhenAll(SeparateAsync(eu, us), SeparateAsync(us, ap), SeparateAsync(eu, ap));
+        await eu.WriteAsync("DELETE", $"{Table}/columns/n");
+        await EnsureAsync(eu, "e");
+        await us.WriteAsync("PUT", $"{Table}/columns/n", """{"type":"number","default":0,"nullable":true}""");
+        await us.WriteAsync("PUT", $"{Table}/columns/both", """{"type":"string","default":"x"}""");
+        await ap.WriteAsync("PUT", $"{Table}/columns/both", Text);
+        await EnsureAsync(ap, "p");
+
+        await LinkAsync(sites[first], sites[second]);
+        await ExchangeAsync(sites[first], sites[second]);
+        await LinkAsync(sites[second], sites[last]);
+
+        await HasColumnsAsync("e both p", sites);
+        await UntilAsync(async () => (await Task.WhenAll(sites.Select(ColumnsAsync))).Distinct().Count() == 1);
+        await sites[first].SetAsync("k", "{}");
+        await sites[last].SeesAsync("k", """{"e":null,"both":"x","p":null}""");
+    }
+
+    [Theory, Long]
+    [InlineData("DELETE", null, "null")]
+    [InlineData("PUT", """{"type":"any","nullable":true}""", "1")]
+    public async Task Contradiction_suspends_the_table_until_the_owner_ends_it(string verb, string? body, string shown)
+    {
+        await using var eu = await StartStrictAsync("eu");
+        await using var us = await StartStrictAsync("us");
+        await ShareAsync(Two, eu, us);
+        await SeparateAsync(eu, us);
+        await eu.WriteAsync("PUT", $"{Table}/columns/c", Number);
+        await us.WriteAsync("PUT", $"{Table}/columns/c", Text);
+        await eu.SetAsync("e", """{"c":1}""");
+        await us.SetAsync("u", """{"c":"x"}""");
+        await LinkAsync(eu, us);
+        await eu.WaitsAsync("definition", "the column c has different types");
+        await us.WaitsAsync("definition", "the column c has different types");
+
+        await eu.WriteAsync(verb, $"{Table}/columns/c", body);
+
+        await eu.SeesAsync("u", """{"n":0,"c":"x"}""");
+        await us.SeesAsync("e", $$"""{"n":0,"c":{{shown}}}""");
+    }
+
+    [Fact]
+    public async Task Column_that_a_site_never_had_stays_dropped_there()
+    {
+        await using var eu = await StartStrictAsync("eu");
+        await using var us = await StartStrictAsync("us");
+        await ShareAsync(Two, eu, us);
+        await SeparateAsync(eu, us);
+        await EnsureAsync(eu, "gone");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/gone");
+        await EnsureAsync(eu, "kept");
+        await LinkAsync(eu, us);
+        await HasColumnsAsync("n kept", us);
+
+        var rejected = await us.SendAsync("POST", $"{Table}/ensure", Wanted("gone"));
+
+        Assert.Contains("was dropped", rejected.Text, StringComparison.Ordinal);
+    }
+
+    [Fact, Long]
+    public async Task Older_site_that_joins_gets_united_columns_and_can_own_them()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap", static options => options with { StateVersion = 9 });
+        await ShareAsync(Two, eu, us);
+        await SeparateAsync(eu, us);
+        await EnsureAsync(us, "u");
+        await eu.WriteAsync("PUT", Table, Three);
+        await LinkAsync(eu, ap);
+        await ap.HasTableAsync("t");
+
+        await LinkAsync(eu, us, ap);
+        await HasColumnsAsync("n u", eu, us, ap);
+        await ExchangeAsync(eu, ap);
+        await RunAsync(ap, "site failover eu --force --yes");
+        await ap.WriteAsync("DELETE", $"{Table}/columns/u");
+
+        await HasColumnsAsync("n", eu, us, ap);
+        await us.SetAsync("k", "{}");
+        await ap.SeesAsync("k", """{"n":0}""");
+        Assert.Equal(9, ap.Consensus.StateVersion);
+    }
+
+    private static Task<TestNode> StartStrictAsync(string name) =>
+        StartAsync(name, static options => options with { StrictTakeover = true, ProtectColumns = true });
+
+    private static string Wanted(string column) =>
+        $$"""{"columns":[{"name":"{{column}}","type":"string","nullable":true}]}""";
+
+    private static Task EnsureAsync(TestNode site, string column) =>
+        site.WriteAsync("POST", $"{Table}/ensure", Wanted(column));
+
+    /// <summary>Waits until each of two sites has a row of the other, whatever columns that shows.</summary>
+    private static async Task ExchangeAsync(TestNode one, TestNode other)
+    {
+        foreach (var (from, to) in new[] { (one, other), (other, one) })
+        {
+            var key = OwnOf(from).Name;
+            await from.SetAsync(key, "{}");
+            await to.WhenResponseAsync("the row is here", $"{Table}/rows/{key}", static row => row.Status == 200);
+        }
+    }
+
+    private static async Task<string> ColumnsAsync(TestNode site) =>
+        (await site.GetAsync(Table)).Json.GetProperty("columns").GetRawText();
+
+    private static Task HasColumnsAsync(string names, params TestNode[] sites) =>
+        Task.WhenAll(
+            sites.Select(site =>
+                site.WhenResponseAsync(
+                    $"the columns are {names}",
+                    Table,
+                    table =>
+                        table
+                            .Json.GetProperty("columns")
+                            .EnumerateArray()
+                            .Select(static column => column.GetProperty("name").GetString())
+                            .SequenceEqual(names.Split(' '))
+                )
+            )
+        );
+}
