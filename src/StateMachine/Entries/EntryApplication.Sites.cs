@@ -142,6 +142,10 @@ internal sealed partial class EntryApplication
                 // longer write move to one vector for the whole table.
                 new RowMerge(overlay, _shared, table, record.Key).FoldOrigins(record.Versions.Seen);
                 break;
+            case SiteChangeKind.Erase:
+                // This cluster's own leader erases the values of expired writes that all sites have.
+                new RowMerge(overlay, _shared, table, record.Key).EraseExpiredValues(record.Versions.Seen);
+                break;
         }
     }
 

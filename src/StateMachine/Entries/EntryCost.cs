@@ -119,6 +119,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         if (row.Table != SystemTables.Locks)
         {
             CountReplacement(row.Table, row.Key.Span, writtenBytes: 0);
+            Bytes += _hasVersionRecords ? ExpiredValues.LengthOf(rows, row.Table, row.Key.Span) : 0;
         }
     }
 
@@ -304,7 +305,14 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         Bytes += (PerMergedByte - 1L) * merge.Changes.Length;
         CountEach(
             SiteChange.ReadAll(merge.Changes).Where(static change => change.Kind == SiteChangeKind.Row),
-            change => CountReplacement(change.Table, SharedRecord.KeyOf(change.Record).Span, change.Record.Length)
+            change =>
+            {
+                var record = SharedRecord.ReadWithoutVersions(change.Record, out _);
+                CountReplacement(change.Table, record.Key.Span, change.Record.Length);
+
+                // The change may expire the row, which moves its value into its record.
+                Bytes += record.Expiries.IsEmpty ? 0 : ExpiredValues.LengthOf(rows, change.Table, record.Key.Span);
+            }
         );
     }
 

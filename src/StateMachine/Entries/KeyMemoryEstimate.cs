@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.StateMachine;
 

@@ -97,10 +97,9 @@ internal static class ExpiredWrites
     /// have a deadline but are not in the row, which is what lists them. Live writes with a deadline are passed too,
     /// and so take up some of the <c>MaximumListed</c> places.
     /// </summary>
-    public static Expiries AfterExpiry(Expiries expiries, SharedRecord before) =>
-        CanList(before.Versions)
-            ? AddToList(expiries, before.Expiries.StampsWithDeadline(), before.Expiries)
-            : expiries;
+    /// <param name="form">The versions whose form decides whether writes can be listed.</param>
+    public static Expiries AfterExpiry(Expiries expiries, SharedRecord before, RowVersions form) =>
+        CanList(form) ? AddToList(expiries, before.Expiries.StampsWithDeadline(), before.Expiries) : expiries;
 
     private static bool HasLaterDeadline(SharedRecord record, SharedRecord than, Stamp write) =>
         record.Expiries.Of(write) is { IsTimed: true } expiry && expiry.Deadline > than.Expiries.Of(write).Deadline;
@@ -136,7 +135,7 @@ internal static class ExpiredWrites
     /// The listed writes, plus an expired last version. A merge may drop that tombstone for a concurrent live version,
     /// and must then list its stamp.
     /// </summary>
-    private static IEnumerable<Stamp> AllExpiredIn(SharedRecord record)
+    public static IEnumerable<Stamp> AllExpiredIn(SharedRecord record)
     {
         var newest = record.Versions.Newest;
         var hasExpiredTombstone = record.IsTombstone && record.Expiries.Of(newest!.Stamp).IsTimed;

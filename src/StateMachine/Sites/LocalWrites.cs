@@ -183,12 +183,11 @@ internal static class LocalWrites
         stamp = Mutant.Is(SiteMutants.TimeWithoutStep) ? Stamp.At(rows.Time, stamp.Origin) : stamp;
 #endif
         var versions = NewVersions(rows, shared, table, row, before, stamp);
-        var expiries = NewExpiries(rows, shared, row, recordKey, before, versions);
-        SharedRows.Store(rows, recordKey, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);
+        SharedRows.Store(rows, recordKey, NewRecord(rows, shared, row, recordKey, before, versions), before);
     }
 
-    /// <summary>The expiries for a written row's record: that of the new version, which comes from its lease.</summary>
-    private static Expiries NewExpiries(
+    /// <summary>A written row's record, with the expiry of the new version, which comes from its lease.</summary>
+    private static SharedRecord NewRecord(
         Overlay rows,
         SharedTables shared,
         OverlayRow row,
@@ -208,11 +207,17 @@ internal static class LocalWrites
         var keepsExpiredWrites = shared.UsesRulesV3 && before.Newest is not null && !expiry.IsNever;
         if (!keepsExpiredWrites || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
         {
-            return expiries;
+            return new SharedRecord(row.Id.Key, after) { Expiries = expiries };
         }
 
-        var previous = new SharedRecord(row.Id.Key, before) { Expiries = SharedRecord.ExpiriesOf(stored.Value.Span) };
-        return ExpiredWrites.AfterWrite(expiries, after, previous);
+        var previous = SharedRecord.ReadWithoutVersions(stored.Value, out _) with { Versions = before };
+        var record = new SharedRecord(row.Id.Key, after)
+        {
+            Expiries = ExpiredWrites.AfterWrite(expiries, after, previous),
+        };
+
+        // A write expires nothing, so it can only pass on the values that the record has kept.
+        return previous.BeforeExpiry.IsEmpty ? record : ExpiredValues.Keep(shared, record, previous);
     }
 
     /// <summary>A row's versions before the transaction. Its record is null if it has none.</summary>

@@ -1,4 +1,5 @@
 using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
@@ -118,6 +119,16 @@ internal static partial class RowExpiry
             return;
         }
 
+        // A row from before the sharing gets its branches now, under the stamps that it has.
+        if (shared.ErasesLate && table.DoOthersAccept(rows, shared, SharedTables.PagesWithLateErasure))
+        {
+            var row = SharedRows.ToMergedRow(before.Versions, table.Columns!);
+            var branched = RowVersions.Of(MergedRow.Of(row.Seen, row.Last, row.Branches, row.Sums));
+            var renewed = new SharedRecord(key, branched) { Expiries = before.Expiries.WithRow(branched, expiry) };
+            SharedRows.Store(rows, recordKey, renewed, before.Versions);
+            return;
+        }
+
         // The new write is stamped later than every write that the row has seen, so that it replaces them.
         var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(before.Versions.Seen) + 1);
         var stamp = Stamp.At(time, shared.OriginIn(table));
@@ -128,7 +139,8 @@ internal static partial class RowExpiry
 
         // The record keeps listing the row's expired writes, because another site may have kept one of them alive.
         expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterWrite(expiries, versions, before) : expiries;
-        SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = expiries }, before.Versions);
+        var rewritten = new SharedRecord(key, versions) { Expiries = expiries, BeforeExpiry = before.BeforeExpiry };
+        SharedRows.Store(rows, recordKey, rewritten, before.Versions);
     }
 
     /// <summary>Gives a row's record the lease's new deadline, even if it had no expiry so far.</summary>

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
@@ -56,13 +57,13 @@ internal static partial class RowExpiry
 
         // A row from before the table was shared has no record. It counts as one write, by the table's BaseOrigin.
         var before = stored is null
-            ? SharedRows.Of(key, record: null, rows.ValueBefore(row), table.BaseOrigin)
+            ? RecordFromBeforeSharing(rows, shared, table, row)
             : SharedRecord.Read(stored.Value);
         var versions = WithoutNewest(rows, shared, table, before.Versions);
         var wasLastVersion = before.Versions.Versions.Length == 1;
         var expiries = wasLastVersion ? MarkAsExpired(before.Expiries, versions.Newest!) : before.Expiries;
         var after = new SharedRecord(key, versions) { Expiries = ExpiriesToStore(shared, expiries, versions, before) };
-        SharedRows.Store(rows, recordKey, after, before.Versions);
+        SharedRows.Store(rows, recordKey, WithExpiredValues(rows, shared, table, after, before), before.Versions);
 
         // The next version becomes the row, on a lease for its expiry. The row's former lease has ended.
         if (versions.Newest is { IsDelete: false } next)
@@ -75,6 +76,44 @@ internal static partial class RowExpiry
                 ExpiryLeases.FindOrCreate(rows, expiries.OfRow(versions), currentLease: 0)
             );
         }
+    }
+
+    /// <summary>
+    /// The record of a row that has none, with the deadline that its copies at the other sites have got from its lease.
+    /// Without that, a keep-alive there could not undo this expiry.
+    /// </summary>
+    private static SharedRecord RecordFromBeforeSharing(
+        Overlay rows,
+        SharedTables shared,
+        SharedTable table,
+        OverlayRow row
+    )
+    {
+        var record = SharedRows.Of(row.Id.Key, record: null, rows.ValueBefore(row), table.BaseOrigin);
+        var id = row.Before.Lease;
+        if (!shared.ErasesLate || rows.FindStored(SystemTables.Leases, LeaseRecord.KeyOf(id)) is not { } lease)
+        {
+            return record;
+        }
+
+        var expiry = ExpiryLeases.StoredExpiry(id, LeaseRecord.Read(lease.Value.Span));
+        return expiry.IsTimed ? record with { Expiries = Expiries.None.WithRow(record.Versions, expiry) } : record;
+    }
+
+    /// <summary>Adds to the record after an expiry the values that another site may still need.</summary>
+    private static SharedRecord WithExpiredValues(
+        Overlay rows,
+        SharedTables shared,
+        SharedTable table,
+        SharedRecord after,
+        SharedRecord before
+    )
+    {
+        // A stored record omits the row's value. Only a write with a deadline can return, and is worth that read.
+        var needsValue =
+            shared.ErasesLate && before.Versions.Merged is null && before.Expiries.StampsWithDeadline().Any();
+        var value = needsValue ? rows.FindStored(table.Name, before.Key.Span)?.Value : null;
+        return ExpiredValues.Keep(shared, after, before.WithValue(value));
     }
 
     /// <summary>
@@ -98,7 +137,10 @@ internal static partial class RowExpiry
     )
     {
         var ofRemaining = expiries.RetainOnly(remaining);
-        return shared.UsesRulesV3 ? ExpiredWrites.AfterExpiry(ofRemaining, before) : ofRemaining;
+
+        // The expiry of a merged row gives it branches. Older releases list its writes only if it had them before.
+        var form = shared.ErasesLate ? remaining : before.Versions;
+        return shared.UsesRulesV3 ? ExpiredWrites.AfterExpiry(ofRemaining, before, form) : ofRemaining;
     }
 
     /// <summary>The versions, newest first, that are left after the newest one has expired.</summary>
@@ -145,7 +187,8 @@ internal static partial class RowExpiry
             before.Versions.Versions.Where((version, index) => index == 0 || before.Expiries.Of(version.Stamp) != due)
         );
         var expiries = ExpiriesToStore(shared, before.Expiries, remaining, before);
-        SharedRows.Store(rows, recordKey, before with { Versions = remaining, Expiries = expiries }, before.Versions);
+        var after = before with { Versions = remaining, Expiries = expiries };
+        SharedRows.Store(rows, recordKey, WithExpiredValues(rows, shared, table, after, before), before.Versions);
         if (rows.Find(table.Name, before.Key.Span) is { } row)
         {
             // Write the row again unchanged, so that it gets a new revision: If-Match must notice that the versions

@@ -22,7 +22,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// <para>
 /// This file has the steps of a merge: <c>PrepareRecords</c>, <c>Merge</c>, and storing the result. The details are in
 /// the other parts: which versions remain (<c>Versions</c>, <c>Columns</c>), when they expire (<c>Leases</c>,
-/// <c>Copies</c>), and metadata that was removed to save space (<c>Folds</c>, <c>Tombstones</c>).
+/// <c>Copies</c>, <c>Expired</c>), and metadata that was removed to save space (<c>Folds</c>, <c>Tombstones</c>).
 /// </para>
 /// </remarks>
 internal readonly partial struct RowMerge(
@@ -56,7 +56,13 @@ internal readonly partial struct RowMerge(
             return false;
         }
 
-        return new RowMerge(rows, shared, sharedTable, remote.Key).MergeAndStore(remote, sender);
+        var merge = new RowMerge(rows, shared, sharedTable, remote.Key);
+        if (!remote.BeforeExpiry.IsEmpty)
+        {
+            merge.MergeExpiredValues(remote);
+        }
+
+        return merge.MergeAndStore(remote, sender);
     }
 
     private bool MergeAndStore(SharedRecord received, ulong sender)
@@ -81,7 +87,7 @@ internal readonly partial struct RowMerge(
 
         // A record is not sent to its Sender. So name that site if it has exactly this record already.
         var record = HaveSameState(merged, received) ? merged with { Sender = sender } : merged;
-        SharedRows.Store(rows, recordKey, record, before.Versions);
+        SharedRows.Store(rows, recordKey, ExpiredValues.Keep(shared, record, before), before.Versions);
         StoreVisibleRow(before.Versions, record, currentLease, keepsLease);
         return true;
     }

@@ -11,10 +11,11 @@ namespace RaftCluster.StateMachine.Sites;
 /// The replication metadata of one row of a shared table: its versions, version vector and expiries. It is stored in
 /// <see cref="SystemTables.Versions"/>, and sent to the other sites. All numbers are little-endian.
 /// <code>
-/// record   = format:u8 (1; 2 with a sender; 3 with expiries too; 4 with all three), [sender:u64], [expiries],
-///            [agreed], key length:u16, key, versions (to the end, see <see cref="ReplicaRecord"/>)
+/// record   = format:u8 (1; each of 2 to 5 adds one part), [sender:u64], [expiries], [agreed], [earlier],
+///            key length:u16, key, versions (to the end, see <see cref="ReplicaRecord"/>)
 /// expiries = count:u16, (time:i64, origin:u64, deadline:i64, ttl:i64, shared id:i64) × count
 /// agreed   = count:u16, (time:i64, origin:u64) × count
+/// earlier  = count:u16, (length:u32, record) × count
 /// </code>
 /// A version is the value or the delete that one write left. The write's time and origin (writer id) are its stamp.
 /// "Agreed" versions are concurrent ones that had the same value: see <see cref="Agreed"/>. In the stored form, the
@@ -37,6 +38,7 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
     private const byte FormatWithSender = 2;
     private const byte FormatWithExpiries = 3;
     private const byte FormatWithAgreed = 4;
+    private const byte FormatWithEarlier = 5;
 
     /// <summary>When its versions expire. It also lists the row's expired writes, each with its deadline.</summary>
     public Expiries Expiries { get; init; } = Expiries.None;
@@ -52,6 +54,18 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
     /// a <see cref="SiteChangeKind.Replaced"/> change for each stamp. The list itself is never sent.
     /// </summary>
     public ImmutableArray<Stamp> Agreed { get; init; } = [];
+
+    /// <summary>
+    /// The encoded records that the row had before its writes expired, the oldest first: see
+    /// <see cref="ExpiredValues"/>.
+    /// </summary>
+    public ImmutableArray<ReadOnlyMemory<byte>> BeforeExpiry { get; init; } = [];
+
+    /// <summary>The stamps of the writes whose values are in the row.</summary>
+    internal IEnumerable<Stamp> LiveWrites =>
+        Versions.Merged is { } merged
+            ? merged.Writes
+            : Versions.Versions.Where(static version => !version.IsDelete).Select(static version => version.Stamp);
 
     /// <summary>
     /// Whether it only records that the row was deleted. A deleted row with merged columns keeps more than that, and is
@@ -101,9 +115,9 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
     public byte[] ToArray()
     {
         var writer = new ByteWriter();
-        if (!Agreed.IsEmpty)
+        if (!Agreed.IsEmpty || !BeforeExpiry.IsEmpty)
         {
-            writer.U8(FormatWithAgreed);
+            writer.U8(BeforeExpiry.IsEmpty ? FormatWithAgreed : FormatWithEarlier);
             writer.I64((long)Sender);
             Expiries.Write(writer);
             writer.U16(Agreed.Length, "a row must not have more versions than the limit");
@@ -111,6 +125,15 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
             {
                 writer.I64(stamp.Time);
                 writer.I64((long)stamp.Origin);
+            }
+
+            if (!BeforeExpiry.IsEmpty)
+            {
+                writer.U16(BeforeExpiry.Length, "a row must not have more versions than the limit");
+                foreach (var earlier in BeforeExpiry)
+                {
+                    writer.LongBytes(earlier.Span);
+                }
             }
         }
         else if (!Expiries.IsEmpty)
@@ -176,13 +199,14 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
     {
         var reader = new SpanReader(record.Span, "shared record");
         var format = reader.U8("format");
-        reader.Require(format is >= PlainFormat and <= FormatWithAgreed, "format is unknown");
+        reader.Require(format is >= PlainFormat and <= FormatWithEarlier, "format is unknown");
         _ = reader.Slice(format == PlainFormat ? 0u : sizeof(ulong), "sender");
         var expiries = format >= FormatWithExpiries ? Expiries.Read(ref reader) : Expiries.None;
-        var agreed = format == FormatWithAgreed ? ReadAgreed(ref reader) : [];
+        var agreed = format >= FormatWithAgreed ? ReadAgreed(ref reader) : [];
+        var earlier = format >= FormatWithEarlier ? ReadEarlier(ref reader, record) : [];
         var key = reader.Slice(reader.U16("key length"), "key").ToArray();
         versions = record[reader.Offset..];
-        return new SharedRecord(key, RowVersions.None) { Expiries = expiries, Agreed = agreed };
+        return new SharedRecord(key, RowVersions.None) { Expiries = expiries, Agreed = agreed, BeforeExpiry = earlier };
     }
 
     /// <summary>Undoes <see cref="ToStored"/>: fills the newest version with the row's value.</summary>
@@ -222,5 +246,17 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
         }
 
         return agreed;
+    }
+
+    private static ImmutableArray<ReadOnlyMemory<byte>> ReadEarlier(scoped ref SpanReader reader, ReadOnlyMemory<byte> record)
+    {
+        var earlier = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>();
+        for (int left = reader.U16("count of earlier records"); left > 0; left--)
+        {
+            var length = reader.Slice(reader.U32("earlier record's length"), "earlier record").Length;
+            earlier.Add(record.Slice(reader.Offset - length, length));
+        }
+
+        return earlier.DrainToImmutable();
     }
 }

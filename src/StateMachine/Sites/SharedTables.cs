@@ -13,6 +13,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// </remarks>
 internal sealed class SharedTables
 {
+    public const int PagesWithLateErasure = 7;
+
     private readonly Dictionary<string, SharedTable> _tables = new(StringComparer.Ordinal);
     private string? _name;
     private FailoverRow _failovers = FailoverRow.None;
@@ -43,6 +45,12 @@ internal sealed class SharedTables
 
     /// <summary>Whether outcomes travel with shared rows. Pages of format 6 come with state version 9.</summary>
     public bool UsesReceipts => PageFormat >= 6;
+
+    /// <summary>
+    /// Whether records keep <see cref="ExpiredValues"/>, and merged rows may lack their tombstones. Pages of format 7
+    /// come with state version 10.
+    /// </summary>
+    public bool ErasesLate => PageFormat >= PagesWithLateErasure;
 
     public FailoverWindow Failovers { get; private set; } = new(FailoverRow.None);
 

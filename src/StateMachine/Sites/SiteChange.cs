@@ -70,6 +70,12 @@ public enum SiteChangeKind : byte
     /// The record has the idempotency key and the outcome of the transaction, whose commit follows. It has no table.
     /// </summary>
     Receipt = 81,
+
+    /// <summary>
+    /// Erases <see cref="ExpiredValues"/>. The record has no version, and its vector has the writes that all sites have
+    /// confirmed. Only a cluster's own leader issues this.
+    /// </summary>
+    Erase = 82,
 }
 
 /// <summary>

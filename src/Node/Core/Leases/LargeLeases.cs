@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Indexes;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Storage;
 

@@ -125,11 +125,10 @@ public sealed partial class LeaseService
         var groups = new List<List<DueLease>>();
         var memory = 0L;
         using var view = _store.Read();
+        var ofRows = new LeasedRowMemory(view);
         foreach (var lease in leases)
         {
-            var leaseMemory = view.RowsOfLease(lease.Id)
-                .Take(LeaseRecord.MaximumRows)
-                .Sum(static row => RemovalMemory.OfLeasedRow(row.Key.Length));
+            var leaseMemory = view.RowsOfLease(lease.Id).Take(LeaseRecord.MaximumRows).Sum(ofRows.Of);
             if (groups.Count == 0 || memory + leaseMemory > LargeLeases.StepMemory)
             {
                 groups.Add([]);

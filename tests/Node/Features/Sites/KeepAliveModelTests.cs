@@ -1,6 +1,8 @@
 using System.Text;
 using CsCheck;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 using static RaftCluster.Tests.Node.Features.Sites.ModelSite;
 using static RaftCluster.Tests.StateMachine.Entries;
 
@@ -20,7 +22,7 @@ public sealed class KeepAliveModelTests
 
     /// <summary>Each rule, with and without removals, for the formats of the first two sites and the third.</summary>
     public static MatrixTheoryData<string, bool, string> Cases { get; } =
-        new(["newest", "record", "merge"], [false, true], ["22", "33", "32", "55"]);
+        new(["newest", "record", "merge"], [false, true], ["22", "33", "32", "55", "76", "77"]);
 
     [Theory, Long]
     [MemberData(nameof(Cases))]
@@ -32,6 +34,98 @@ public sealed class KeepAliveModelTests
         ModelSite[] sites = [one, two, three];
         Meet(sites);
         Gen.Int.Seeded().Sample(seed => Run(sites, new Random(seed), removes), iter: 150, threads: 1);
+    }
+
+    [Theory, Long]
+    [InlineData("newest")]
+    [InlineData("record")]
+    [InlineData("merge")]
+    public void Kept_alive_row_outlasts_compactions_and_sweeps(string rule)
+    {
+        using ModelSite one = Site(0, rule, '7'),
+            two = Site(1, rule, '7'),
+            three = Site(2, rule, '7');
+        ModelSite[] sites = [one, two, three];
+        Meet(sites);
+        Gen.Int.Seeded()
+            .Sample(seed => Run(sites, new Random(seed), removes: false, compacts: true), iter: 150, threads: 1);
+    }
+
+    [Theory]
+    [InlineData("newest", false)]
+    [InlineData("newest", true)]
+    [InlineData("record", false)]
+    [InlineData("record", true)]
+    [InlineData("merge", false)]
+    [InlineData("merge", true)]
+    public void Expired_patch_returns_without_its_history(string rule, bool isRelayed)
+    {
+        using ModelSite one = Site(0, rule, '7'),
+            two = Site(1, rule, '7'),
+            three = Site(2, rule, '7');
+        ModelSite[] sites = [one, two, three];
+        one.Do(Put("k"));
+        Meet(sites);
+        two.Do(Patch("""{"b":2}"""));
+        KeepAliveOnlyAt(one, sites);
+        two.DropHistory();
+
+        if (isRelayed)
+        {
+            three.Hear(two);
+            Assert.Null(three.Leased("k"));
+            one.Hear(three);
+            Assert.Equal(WithB, one.Leased("k")?.Value);
+        }
+
+        Meet(sites);
+
+        Assert.All(sites, static site => Assert.Equal(WithB, site.Leased("k")?.Value));
+        Assert.All(sites, static site => Assert.Empty(site.Record("k")!.BeforeExpiry));
+    }
+
+    [Theory]
+    [InlineData(PageFormats.Seventh, true, 1)]
+    [InlineData(PageFormats.Seventh, false, 0)]
+    [InlineData(PageFormats.Sixth, true, 0)]
+    public void Expired_value_is_sent_only_where_it_may_be_missing(byte format, bool isCopy, int sent)
+    {
+        using ModelSite one = Site(0, "newest", '7'),
+            two = Site(1, "newest", '7');
+        one.Do(Put("k"));
+        one.Do(new Operation.EndLeases([one.Leased("k")!.Value.Lease], Term: 0));
+
+        var page = one.Answer(two, format, isCopy ? null : one.Revision);
+
+        var change = Assert.Single(SiteChange.ReadAll(page.Changes), static one => one.Kind == SiteChangeKind.Row);
+        Assert.Equal(sent, SharedRecord.Read(change.Record).BeforeExpiry.Length);
+    }
+
+    /// <summary>Each rule, the site that keeps the row alive, and whether the others delete or expire it.</summary>
+    public static MatrixTheoryData<string, int, bool> OldRows { get; } =
+        new(["newest", "merge"], [0, 1], [false, true]);
+
+    [Theory]
+    [MemberData(nameof(OldRows))]
+    public void Keep_alive_of_a_row_from_before_the_sharing_undoes_no_delete(string rule, int keeper, bool isDeleted)
+    {
+        // Pages take the deadline of such a row from its lease, unless it has passed by the real clock.
+        _now = SitePageBuilder.Now(TimeProvider.System) + TimeSpan.MicrosecondsPerHour;
+        using ModelSite one =
+                new(0, rule, () => ++_now, PageFormats.Seventh, beforeSharing: static site => site.Do(Put("k"))),
+            two = Site(1, rule, '7'),
+            three = Site(2, rule, '7');
+        ModelSite[] sites = [one, two, three];
+        Meet(sites);
+        if (isDeleted)
+        {
+            three.Set("k", null);
+        }
+
+        KeepAliveOnlyAt(sites[keeper], sites);
+        Meet(sites);
+
+        Assert.All(sites, site => Assert.Equal(isDeleted ? null : """{"a":1}""", site.Leased("k")?.Value));
     }
 
     [Fact]
@@ -234,7 +328,7 @@ public sealed class KeepAliveModelTests
     private static Operation.Put Put(string key) =>
         new("t", Bytes(key), Bytes("""{"a":1}"""), "application/json", new LeaseChoice(0, TtlMs));
 
-    private void Run(ModelSite[] sites, Random random, bool removes)
+    private void Run(ModelSite[] sites, Random random, bool removes, bool compacts = false)
     {
         string[] keys = [$"{_now}a", $"{_now}b"];
         sites[0].Do([.. keys.Select(Put)]);
@@ -242,6 +336,12 @@ public sealed class KeepAliveModelTests
         for (var step = 0; step < 30; step++)
         {
             var (site, other, key) = (sites[random.Next(3)], sites[random.Next(3)], keys[random.Next(2)]);
+            if (compacts && random.Next(3) == 0)
+            {
+                other.DropHistory();
+                site.Sweep();
+            }
+
             switch (random.Next(removes ? 15 : 12), site.Leased(key))
             {
                 case (< 2, not null):

@@ -37,7 +37,8 @@ internal sealed class ModelSite : IDisposable
         Func<long> clock,
         byte format = PageFormats.Third,
         bool hasRealId = false,
-        string? columns = null
+        string? columns = null,
+        Action<ModelSite>? beforeSharing = null
     )
     {
         var upperHalf = hasRealId ? SiteNames.HashOf($"s{number}") : (ulong)number + 1;
@@ -49,17 +50,18 @@ internal sealed class ModelSite : IDisposable
         foreach (
             var other in Enumerable
                 .Range(0, 3)
-                .Where(other => other != number && format is PageFormats.Third or PageFormats.Fifth)
+                .Where(other => other != number && format is PageFormats.Third or >= PageFormats.Fifth)
         )
         {
             Do(
-                new SiteRow([], 0, [], Format: format == PageFormats.Fifth ? format : PageFormats.Second)
+                new SiteRow([], 0, [], Format: format >= PageFormats.Fifth ? format : PageFormats.Second)
                 {
                     Name = $"s{other}",
                 }.ToPut()
             );
         }
 
+        beforeSharing?.Invoke(this);
         var sharing = $$"""{"edition":1,"since":0,"base":"{{Id + 0xb000:x16}}"}""";
         var rules = $"\"conflicts\":\"{rule}\"" + (columns is null ? "" : $",\"columns\":{columns}");
         var table = $$"""{"key":"given","sites":["s0","s1","s2"],{{rules}},"sharing":{{sharing}}}""";
@@ -98,6 +100,14 @@ internal sealed class ModelSite : IDisposable
         using var rows = _store.Read();
         var row = SharedRows.Read(rows, Shared, Bytes(key), Revision, baseOrigin: 0).Versions;
         return row.Newest is null ? RowVersions.Of(SharedRows.Forgotten(rows, Shared, Revision), []) : row;
+    }
+
+    /// <summary>The stored record of a row; null for none.</summary>
+    public SharedRecord? Record(string key)
+    {
+        using var rows = _store.Read();
+        var stored = rows.Get(SystemTables.Versions, SharedRows.RecordKeyOf(Shared, Bytes(key)), Revision);
+        return stored is null ? null : SharedRecord.Read(stored.Value);
     }
 
     /// <summary>The site or origin that the change feed names for the newest change of a row.</summary>
@@ -162,7 +172,7 @@ internal sealed class ModelSite : IDisposable
             {
                 if (
                     change.Kind == SiteChangeKind.Commit
-                    || IncomingChanges.IsNew(rows, table, change.Kind, SharedRecord.Read(change.Record))
+                    || IncomingChanges.IsNew(rows, table, change.Kind, IncomingChanges.ParseAndValidate(change, table, rows.Position.Time + TimeSpan.MicrosecondsPerDay, rows))
                 )
                 {
                     var isJustLost = change.Kind == SiteChangeKind.Lost && !copies;

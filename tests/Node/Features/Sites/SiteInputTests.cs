@@ -131,7 +131,7 @@ public sealed class SiteInputTests
         );
         Assert.Equal(
             LinkReason.Version,
-            Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 7, 0, 0, 0, 0 })).Reason
+            Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 8, 0, 0, 0, 0 })).Reason
         );
         Assert.Equal(
             LinkReason.Malformed,

@@ -82,12 +82,13 @@ public sealed class SiteWarningTests
     }
 
     [Theory, Long]
-    [InlineData("?ttl=1h", 1)]
-    [InlineData("", 0)]
-    public async Task Gap_in_the_other_sites_history_warns_if_rows_have_deadlines(string query, int count)
+    [InlineData("?ttl=1h", 9, 1)]
+    [InlineData("?ttl=1h", 10, 0)]
+    [InlineData("", 9, 0)]
+    public async Task Gap_in_an_older_sites_history_warns_if_rows_have_deadlines(string query, int version, int count)
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
+        await using var us = await StartAsync("us", options => options with { StateVersion = version });
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
         await eu.SetAsync($"k{query}", "{}");
         await MeetAsync(eu, us);
@@ -110,7 +111,7 @@ public sealed class SiteWarningTests
     }
 
     [Fact, Long]
-    public async Task Table_with_a_ttl_that_was_suspended_is_warned_of_as_a_gap()
+    public async Task Suspended_table_with_a_ttl_and_an_older_site_is_warned_of_as_a_gap()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });

@@ -175,9 +175,9 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
             );
         }
 
-        // If rows have TTLs, the compacted revisions may have changed one that has since expired there. No copy brings
-        // that change back. GapTime makes SiteWarnings report this risk.
-        if (hasSameId && hasCopiedTables && SharedLeases.HasDeadlines(local))
+        // If rows have TTLs, the compacted revisions may have changed one that has since expired there. With an older
+        // release, no copy brings that change back. GapTime makes SiteWarnings report this risk.
+        if (hasSameId && hasCopiedTables && SharedLeases.MayMissExpiredWrites(local))
         {
             storedOther = storedOther with { GapTime = local.Now };
         }

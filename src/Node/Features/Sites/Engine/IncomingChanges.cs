@@ -42,6 +42,14 @@ internal static partial class IncomingChanges
             throw new LinkException(LinkReason.Malformed, $"the remote site sent an invalid row of {change.Table}");
         }
 
+        foreach (var earlier in record.BeforeExpiry)
+        {
+            if (!IsEarlierRecordOf(record, Parse(earlier, ReadIfValid), table))
+            {
+                throw new LinkException(LinkReason.Malformed, $"the remote site sent an invalid row of {change.Table}");
+            }
+        }
+
         ThrowIfTooFarAhead(change.Table, record, now, rows);
         return record;
     }
@@ -134,6 +142,13 @@ internal static partial class IncomingChanges
         // Only a table that merges by columns has merged rows.
         return row.Merged is null || table.Definition.Conflicts == ConflictRule.Merge;
     }
+
+    /// <summary>Whether a row could have had a record before its writes expired, which is merged too.</summary>
+    private static bool IsEarlierRecordOf(SharedRecord record, SharedRecord? earlier, Table table) =>
+        earlier is { BeforeExpiry.IsEmpty: true }
+        && IsWellFormed(earlier, table)
+        && earlier.Key.Span.SequenceEqual(record.Key.Span)
+        && SharedRows.LatestTimeIn(earlier.Versions.Seen) <= SharedRows.LatestTimeIn(record.Versions.Seen);
 
     /// <summary>Whether a vector has the placeholder origin that a resolution has until its entry is applied.</summary>
     private static bool HasUnstampedWrite(VersionVector seen) => seen.HasOrigin(SharedRecord.Unstamped);

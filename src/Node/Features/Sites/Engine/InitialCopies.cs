@@ -72,7 +72,10 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
 
         // The link has skipped the changes of a suspended table, which leaves the same gap as a compaction.
         var suspended = site.Copied.Select(static copy => copy.SilencedBase).ToHashSet();
-        if (tables.Exists(table => suspended.Contains(table.CopyRecord.LocalBase)) && SharedLeases.HasDeadlines(local))
+        if (
+            tables.Exists(table => suspended.Contains(table.CopyRecord.LocalBase))
+            && SharedLeases.MayMissExpiredWrites(local)
+        )
         {
             site = site with { GapTime = local.Now };
         }

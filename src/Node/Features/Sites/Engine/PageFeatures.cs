@@ -86,6 +86,11 @@ internal readonly struct PageFeatures
     /// <summary>It checks the callers of a standby's forwarded writes (<c>StandbyCredential</c>).</summary>
     public bool StandbyCallers => _format >= PageFormats.Seventh;
 
+    /// <summary>
+    /// It exchanges the values of expired writes, and merges rows whose tombstones a <c>merge</c> table has forgotten.
+    /// </summary>
+    public bool LateErasure => _format >= PageFormats.Seventh;
+
     /// <summary>The features of a page format, or of the merge rules' version with that number. Null means 1.</summary>
     public static PageFeatures Of(int? format) => new(format ?? PageFormats.First);
 }

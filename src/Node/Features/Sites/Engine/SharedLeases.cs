@@ -66,11 +66,18 @@ internal static class SharedLeases
         }
     }
 
-    /// <summary>Whether any shared row has a deadline.</summary>
-    public static bool HasDeadlines(LocalSite local)
+    /// <summary>
+    /// Whether skipping another site's changes may lose a write that has expired there. That needs a shared row with a
+    /// deadline, and a site of an older release, whose copies lack <see cref="ExpiredValues"/>.
+    /// </summary>
+    public static bool MayMissExpiredWrites(LocalSite local)
     {
         using var rows = local.Store.Read();
-        return ExpiryLeases.WithReplicatedDeadline(rows).Any();
+        var sites = SitePageBuilder
+            .SharedTables(rows, local.Definitions)
+            .SelectMany(static table => table.Definition.Sites);
+        return !PageFeatures.Of(PageFormats.OfAll(rows, sites.Distinct())).LateErasure
+            && ExpiryLeases.WithReplicatedDeadline(rows).Any();
     }
 
     /// <summary>Whether a row of a table is on a lease that a client has created here.</summary>

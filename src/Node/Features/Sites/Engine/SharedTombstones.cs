@@ -20,7 +20,8 @@ namespace RaftCluster.Node.Features.Sites;
 /// <para>
 /// Under the same conditions, the sweep shortens the version vectors of rows. A site changes its origin (writer id) now
 /// and then. If A1 and A2 are origins of A, a row with the vector {A1: 3, A2: 5, B: 4} no longer needs the ended origin
-/// A1 (<see cref="EndedOrigins"/>). That entry is folded: it moves to the table's vector.
+/// A1 (<see cref="EndedOrigins"/>). That entry is folded: it moves to the table's vector. The sweep also erases the
+/// <see cref="ExpiredValues"/> of rows that stay.
 /// </para>
 /// </summary>
 /// <param name="caughtUpHead">
@@ -143,7 +144,14 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
             var record = SharedRecord.Read(row.Value);
             if (IsForgettable(row, record, limit))
             {
-                new SiteChange(SiteChangeKind.Forget, table.Name, row.Value).WriteTo(changes);
+                var tombstone = record.BeforeExpiry.IsEmpty ? row.Value : (record with { BeforeExpiry = [] }).ToArray();
+                new SiteChange(SiteChangeKind.Forget, table.Name, tombstone).WriteTo(changes);
+                bytes += row.Value.Length;
+            }
+            else if (FindErasable(rows, row, record, limit) is { } confirmed)
+            {
+                var erase = new SharedRecord(record.Key, RowVersions.Of(confirmed, versions: []));
+                new SiteChange(SiteChangeKind.Erase, table.Name, erase.ToArray()).WriteTo(changes);
                 bytes += row.Value.Length;
             }
             else if (limit.Folds && FindFoldable(rows, row, record, limit) is { Origins.IsEmpty: false } ended)
@@ -173,14 +181,35 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
         var ended = EndedOrigins.In(record);
         if (!ended.Origins.IsEmpty && row.Revision > limit.ConfirmedByAll)
         {
-            // A busy row's newest state may never be confirmed. So the last confirmed one decides, if it is retained.
-            var isRetained = limit.ConfirmedByAll >= Math.Max(1, rows.OldestRevision);
-            var confirmed = isRetained ? rows.Get(SystemTables.Versions, row.Key.Span, limit.ConfirmedByAll) : null;
-            ended = confirmed is null ? VersionVector.Empty : EndedOrigins.In(SharedRecord.Read(confirmed.Value));
+            ended = ReadConfirmed(rows, row, limit) is { } confirmed ? EndedOrigins.In(confirmed) : VersionVector.Empty;
         }
 
         return ended.Origins.IsEmpty ? ended : ended.Where(write => write.Time < limit.CompleteBefore);
     }
+
+    /// <summary>The writes of a row that all sites have, if its record keeps the value of one; otherwise null.</summary>
+    private static VersionVector? FindErasable(IRowReader rows, Row row, SharedRecord record, SweepLimit limit)
+    {
+        // A tombstone that is not confirmed yet goes as a whole later, and rewriting it would only delay that.
+        var isConfirmed = row.Revision <= limit.ConfirmedByAll;
+        if (record.BeforeExpiry.IsEmpty || (record.Versions.Newest!.IsDelete && !isConfirmed))
+        {
+            return null;
+        }
+
+        var seen = (isConfirmed ? record : ReadConfirmed(rows, row, limit))?.Versions.Seen;
+        return seen is not null && ExpiredValues.UnseenBy(record, seen).Length < record.BeforeExpiry.Length ? seen : null;
+    }
+
+    /// <summary>
+    /// The last state of a row that all sites have confirmed; null if it is not retained. A busy row's newest state may
+    /// never be confirmed.
+    /// </summary>
+    private static SharedRecord? ReadConfirmed(IRowReader rows, Row row, SweepLimit limit) =>
+        limit.ConfirmedByAll >= Math.Max(1, rows.OldestRevision)
+        && rows.Get(SystemTables.Versions, row.Key.Span, limit.ConfirmedByAll) is { } confirmed
+            ? SharedRecord.Read(confirmed.Value)
+            : null;
 
     /// <summary>Up to where a table's tombstones may be forgotten.</summary>
     /// <param name="ConfirmedByAll">The local revision that all its sites have confirmed.</param>

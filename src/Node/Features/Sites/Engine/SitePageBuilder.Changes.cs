@@ -80,6 +80,13 @@ internal sealed partial class SitePageBuilder
         var row = _rows.Get(table.Name, record.Key.Span, iterator.Revision);
         var previousForDelta = IsWorthDelta(record, stored.Length) ? iterator.ReadBefore() : null;
 
+        // The site has read the previous record, so it needs no expired value of a write that this one had seen.
+        if (!record.BeforeExpiry.IsEmpty && iterator.ReadBefore() is { } previous)
+        {
+            var seen = SharedRecord.Read(previous.Value).Versions.Seen;
+            record = record with { BeforeExpiry = ExpiredValues.UnseenBy(record, seen) };
+        }
+
         // The stored record lacks the row's value, which is in the table itself. It may also lack the row's expiry,
         // which is then taken from the row's lease. The site needs both.
         var complete = WithExpiryFromLease(record.WithValue(row?.Value), row, iterator.Revision);

@@ -251,6 +251,11 @@ internal sealed partial class SitePageBuilder
             RequiredFormat = PageFormats.Second;
         }
 
+        if (!record.BeforeExpiry.IsEmpty && !PageFeatures.Of(Format).LateErasure)
+        {
+            record = record with { BeforeExpiry = [] };
+        }
+
         // Expiries can be removed safely. That site then keeps the row until its expiry here arrives there as a delete.
         return Format switch
         {

@@ -77,9 +77,9 @@ internal sealed record SiteRow(
 
     /// <summary>
     /// When the link last found a gap while shared rows had deadlines, in microseconds since 1970. A gap means that the
-    /// other site had compacted changes before they arrived here. The tables are then copied again, but a row that was
-    /// changed and then expired there can't be recovered, so <c>SiteWarnings</c> reports it. Null if there was no gap,
-    /// or an operator has dismissed the warning with <c>raftctl site name</c>.
+    /// other site had compacted changes before they arrived here. The tables are then copied again, but below state
+    /// version 10 a row that was changed and then expired there can't be recovered, so <c>SiteWarnings</c> reports it.
+    /// Null if there was no such gap, or an operator has dismissed the warning with <c>raftctl site name</c>.
     /// </summary>
     public long? GapTime { get; init; }
 
