@@ -32,7 +32,17 @@ internal static class MergedWrites
         ILookup<string, string?>? named = null
     )
     {
-        var row = SharedRows.ToMergedRow(before, table.Columns!);
+        // A key without a record may have had a tombstone. The write replaces it, also where it is not forgotten yet.
+        var row =
+            before.Newest is null && table.MayHaveForgottenMergedRows(rows, shared)
+                ? new MergedRow(
+                    table.SeenByNewRow(rows, shared),
+                    writes: [],
+                    last: default,
+                    head: default,
+                    MergedRow.None.Columns
+                )
+                : SharedRows.ToMergedRow(before, table.Columns!);
         var needsOlderForm = !shared.UsesRulesV2 && !row.IsBranched;
         if (needsOlderForm)
         {
@@ -49,7 +59,7 @@ internal static class MergedWrites
             return RowVersions.Of(row.Remove(stamp, seen: null, head: default, mayBranch));
         }
 
-        var edit = new MergedEdit(row, stamp, table.Forms);
+        var edit = new MergedEdit(row, stamp, table.Forms) { RestartsParts = shared.ErasesLate };
         edit.Put(json, named: named);
         return RowVersions.Of(edit.End(head: default, mayBranch));
     }

@@ -19,7 +19,7 @@ internal readonly partial struct RowMerge
         SharedRecord stored,
         SharedRecord received,
         IReadOnlyDictionary<string, ColumnRule> columns,
-        Expiries expiries
+        ref Expiries expiries
     )
     {
         // A write may have expired at one site while a client at the other has kept it alive. The first site gets it
@@ -42,7 +42,8 @@ internal readonly partial struct RowMerge
             StoreLosses(remoteRow, remoteLosses);
         }
 
-        return RowVersions.Of(localRow.Merge(remoteRow));
+        var merged = localRow.Merge(remoteRow);
+        return RowVersions.Of(MayLackMergedTombstone ? WithoutDeletedAmounts(merged, localRow, ref expiries) : merged);
     }
 
     /// <summary>
@@ -71,7 +72,10 @@ internal readonly partial struct RowMerge
         // A row that has expired looks deleted, but its last write (Last) has an expiry. No client has written that
         // delete, so it is not worth storing.
         var hasExpired = !side.Exists && !expiries.Of(side.Last).IsNever;
-        if (hasExpired)
+
+        // A row that was created after the tombstone was forgotten lacks the delete's origin, if that has ended.
+        var wasCreatedAgain = !side.Exists && shared.ErasesLate && EndedOrigins.MayHaveSeen(otherSide.Seen, side.Last);
+        if (hasExpired || wasCreatedAgain)
         {
             return [];
         }

@@ -24,7 +24,7 @@ internal readonly partial struct RowMerge
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         if (
             rows.Find(SystemTables.Versions, recordKey) is { } stored
-            && SharedRecord.Read(stored.Value) is { IsTombstone: true } record
+            && SharedRecord.Read(stored.Value) is { IsDeleted: true } record
             && record.Versions.IsSame(tombstone)
         )
         {

@@ -22,7 +22,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// <para>
 /// This file has the steps of a merge: <c>PrepareRecords</c>, <c>Merge</c>, and storing the result. The details are in
 /// the other parts: which versions remain (<c>Versions</c>, <c>Columns</c>), when they expire (<c>Leases</c>,
-/// <c>Copies</c>, <c>Expired</c>), and metadata that was removed to save space (<c>Folds</c>, <c>Tombstones</c>).
+/// <c>Copies</c>, <c>Expired</c>), and metadata that was removed to save space (<c>Folds</c>, <c>Tombstones</c>,
+/// <c>Forgotten</c>).
 /// </para>
 /// </remarks>
 internal readonly partial struct RowMerge(
@@ -115,6 +116,11 @@ internal readonly partial struct RowMerge(
             // A write that a row has replaced would look concurrent if its entry is gone, so put such entries back.
             stored = CoverTombstone(CoverFoldedVersions(stored, remote), remote);
             remote = CoverTombstone(remote, stored);
+        }
+        else if (MayLackMergedTombstone && !remote.IsResolution)
+        {
+            var forgotten = table.Forgotten(rows);
+            return stored.HasForgotten(remote, () => forgotten) ? null : (CoverDeletedBranches(stored, remote), remote);
         }
 
         return (stored, remote);
@@ -226,7 +232,7 @@ internal readonly partial struct RowMerge(
         // Only a table whose rows are merged column by column has Columns here.
         if (table.Columns is { } columns)
         {
-            return MergeColumns(stored, remote, columns, expiries);
+            return MergeColumns(stored, remote, columns, ref expiries);
         }
 
         // A row without a version here is new, or it was deleted and its tombstone has been forgotten.

@@ -71,6 +71,23 @@ public sealed partial record SharedRecord
         return !mergedExpiries.IsSame(Expiries);
     }
 
+    /// <summary>
+    /// Whether another site's record of a merged row is a tombstone that this site has forgotten. Each site forgets it
+    /// on its own schedule, so it would otherwise be passed back and forth.
+    /// </summary>
+    /// <param name="forgotten">Returns the table's vector of forgotten tombstones.</param>
+    public bool HasForgotten(SharedRecord other, Func<VersionVector> forgotten)
+    {
+        if (other.Versions.Merged is not { Exists: false } deleted)
+        {
+            return false;
+        }
+
+        // An expiry has the time of the row's last write, so the table's vector may cover one that has not been here.
+        var isAbsentOrLater = Versions.Newest is not { } newest || newest.Stamp.Time > deleted.Last.Time;
+        return isAbsentOrLater && !LiveWrites.Any(write => deleted.Seen.Has(write)) && forgotten().Covers(deleted.Seen);
+    }
+
     /// <summary>The versions, plus those that have expired here and that another site has kept alive.</summary>
     private RowVersions RevivedBy(SharedRecord other, bool revives)
     {

@@ -67,9 +67,11 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
             ? merged.Writes
             : Versions.Versions.Where(static version => !version.IsDelete).Select(static version => version.Stamp);
 
+    /// <summary>Whether the row is deleted or has expired, in a table with any rule.</summary>
+    public bool IsDeleted => Versions.Versions is [{ IsDelete: true }];
+
     /// <summary>
-    /// Whether it only records that the row was deleted. A deleted row with merged columns keeps more than that, and is
-    /// no tombstone.
+    /// Whether it only records that the row was deleted. A deleted row with merged columns also keeps its sums.
     /// </summary>
     public bool IsTombstone => Versions is { Merged: null, Versions: [{ IsDelete: true }] };
 
@@ -206,7 +208,12 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
         var earlier = format >= FormatWithEarlier ? ReadEarlier(ref reader, record) : [];
         var key = reader.Slice(reader.U16("key length"), "key").ToArray();
         versions = record[reader.Offset..];
-        return new SharedRecord(key, RowVersions.None) { Expiries = expiries, Agreed = agreed, BeforeExpiry = earlier };
+        return new SharedRecord(key, RowVersions.None)
+        {
+            Expiries = expiries,
+            Agreed = agreed,
+            BeforeExpiry = earlier,
+        };
     }
 
     /// <summary>Undoes <see cref="ToStored"/>: fills the newest version with the row's value.</summary>
@@ -248,13 +255,15 @@ public sealed partial record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions 
         return agreed;
     }
 
-    private static ImmutableArray<ReadOnlyMemory<byte>> ReadEarlier(scoped ref SpanReader reader, ReadOnlyMemory<byte> record)
+    private static ImmutableArray<ReadOnlyMemory<byte>> ReadEarlier(
+        scoped ref SpanReader reader,
+        ReadOnlyMemory<byte> record
+    )
     {
         var earlier = ImmutableArray.CreateBuilder<ReadOnlyMemory<byte>>();
         for (int left = reader.U16("count of earlier records"); left > 0; left--)
         {
-            var length = reader.Slice(reader.U32("earlier record's length"), "earlier record").Length;
-            earlier.Add(record.Slice(reader.Offset - length, length));
+            earlier.Add(reader.LongSliceOf(record));
         }
 
         return earlier.DrainToImmutable();

@@ -128,6 +128,10 @@ internal sealed class SharedTable(string name)
         return isShorter && DoOthersAccept(rows, shared, PagesWithFolds) ? seen : forgotten;
     }
 
+    /// <summary>Whether it merges by columns, and this site has forgotten a tombstone of it.</summary>
+    public bool MayHaveForgottenMergedRows(Overlay rows, SharedTables shared) =>
+        MergesByColumns && shared.ErasesLate && !Forgotten(rows).Origins.IsEmpty;
+
     /// <summary>The table's vector without the origins that have ended, or that a new write ends.</summary>
     /// <remarks>
     /// For example, {A1: 3, A2: 5, B: 4} loses A1, because site A has gone on to the origin A2. If the new write is by

@@ -72,7 +72,11 @@ internal sealed class WritingSites(IRowReader rows)
         var isMergedByColumns = after.Versions.Merged is not null;
         if (isMergedByColumns)
         {
-            return LatestOrigin(NewWrites(before.Versions, after.Versions), after.Versions);
+            // The latest write may also be in the vector under a second id, which shows no site (MergedEdit).
+            var last = after.Versions.Newest!.Stamp;
+            return before.Versions.Seen.Has(last)
+                ? LatestOrigin(NewWrites(before.Versions, after.Versions), after.Versions)
+                : last.Origin;
         }
 
         // Any other row keeps its concurrent versions apart, so they can be compared one by one.

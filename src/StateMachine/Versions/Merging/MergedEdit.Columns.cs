@@ -85,6 +85,7 @@ public sealed partial class MergedEdit
         // A number with too many digits to be added changes nothing.
         if (replaces || (fits && !IsZero(change)))
         {
+            sum = RestartsParts ? sum.Restarted(_writerStamp) : sum;
             sum = AssignsSums || replaces ? sum.Assigned(value, _seen, _writerStamp) : sum.Plus(change, _writerStamp);
         }
 

@@ -91,6 +91,12 @@ public sealed partial class MergedEdit
     public bool AssignsOverLongNumbers { get; init; }
 
     /// <summary>
+    /// Whether a put restarts this writer's part of a sum, because a site may have forgotten an earlier one: see
+    /// <see cref="SumParts.Restarted"/>.
+    /// </summary>
+    internal bool RestartsParts { get; init; }
+
+    /// <summary>
     /// Whether a sum has too many digits, from <see cref="Add"/> or from the time when its column had another rule.
     /// The caller rejects such a write.
     /// </summary>
@@ -229,6 +235,15 @@ public sealed partial class MergedEdit
         _hasAddedTooMuch |= !SumParts.IsWithinLimits(sum.Total());
         _columns[column] = sum;
         return sum.Format();
+    }
+
+    /// <summary>Takes all that a writer has added out of a sum, unless the column is no longer one.</summary>
+    internal void CancelPart(string column, ulong origin)
+    {
+        if (_columns.GetValueOrDefault(column) is MergedColumn.Sum sum)
+        {
+            _columns[column] = sum.Cancelled(origin);
+        }
     }
 
     /// <summary>Adds an element to a set. It survives a concurrent removal.</summary>

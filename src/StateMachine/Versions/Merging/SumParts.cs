@@ -113,22 +113,55 @@ public static class SumParts
         return new Sum(sum.Parts.SetItem(stamp.Origin, (stamp.Number, newAmount)));
     }
 
+    /// <summary>
+    /// Starts a writer's part again from 0, unless it has an amount that still counts. Another site may have an earlier
+    /// part of this writer, and cancel it, although this sum has forgotten it.
+    /// </summary>
+    /// <remarks>
+    /// Example: a deleted row had {A: 5}, and only A has forgotten that. Both sites create the row again and add 1. B
+    /// writes {A: 5, ~A: -5, B: 1}, so a plain {A: 1} would merge to -3. With {A: 1, ~A: 0}, it merges to 2.
+    /// </remarks>
+    internal static Sum Restarted(this Sum sum, in Stamp stamp)
+    {
+        // This version is above that of any earlier cancellation, and below that of one which cancels the new part.
+        var version = stamp.Number - 1;
+        var keepsPart =
+            sum.Parts.TryGetValue(stamp.Origin, out var own)
+            && (own.Number >= version || sum.Counts(Stamp.At(own.Number, stamp.Origin)));
+        return keepsPart
+            ? sum
+            : new Sum(sum.Parts.Remove(stamp.Origin).SetItem(CancellationKeyOf(stamp.Origin), (version, "0")));
+    }
+
+    /// <summary>Whether a writer's part is as a write left it, and is not cancelled.</summary>
+    internal static bool Counts(this Sum sum, in Stamp write) =>
+        sum.Parts.GetValueOrDefault(write.Origin).Number == write.Number
+        && sum.Parts.GetValueOrDefault(CancellationKeyOf(write.Origin)).Number < write.Number;
+
+    /// <summary>Returns a copy that knows nothing of a writer.</summary>
+    internal static Sum Without(this Sum sum, ulong origin) =>
+        new(sum.Parts.Remove(origin).Remove(CancellationKeyOf(origin)));
+
+    /// <summary>Cancels all that a writer has added.</summary>
+    /// <remarks>
+    /// A cancellation has the version of the part that it cancels. So if one writer cancels B's 3, and another B's
+    /// later 5, the merge keeps -5.
+    /// </remarks>
+    internal static Sum Cancelled(this Sum sum, ulong origin)
+    {
+        var (version, amount) = sum.Parts[origin];
+        var negated = Encoding.ASCII.GetString(Sum.Negative(Encoding.ASCII.GetBytes(amount)));
+        return new Sum(sum.Parts.SetItem(CancellationKeyOf(origin), (version, negated)));
+    }
+
     /// <summary>Resets the sum to 0 by cancelling all its parts.</summary>
     /// <param name="writers">A version vector with all writers of the sum. It tells their keys from the others.</param>
     internal static Sum Cleared(this Sum sum, VersionVector writers)
     {
-        var parts = sum.Parts;
-        var partsOfWriters = sum.Parts.Where(part => writers.HasOrigin(part.Key));
-        foreach (var (origin, (version, amount)) in partsOfWriters)
-        {
-            // A cancellation has the version of the part that it cancels. So if one writer cancels B's 3, and another
-            // B's later 5, the merge keeps -5.
-            var negated = Encoding.ASCII.GetString(Sum.Negative(Encoding.ASCII.GetBytes(amount)));
-            parts = parts.SetItem(CancellationKeyOf(origin), (version, negated));
-        }
+        var cleared = sum.Parts.Keys.Where(writers.HasOrigin).Aggregate(sum, Cancelled);
 
         // A base is overwritten with 0, as by a default. That beats the old base, but not a later assignment.
-        return parts.ContainsKey(BaseKey) ? new Sum(parts).WithDefaultBase("0"u8) : new Sum(parts);
+        return cleared.Parts.ContainsKey(BaseKey) ? cleared.WithDefaultBase("0"u8) : cleared;
     }
 
     /// <summary>

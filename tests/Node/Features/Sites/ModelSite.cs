@@ -172,7 +172,17 @@ internal sealed class ModelSite : IDisposable
             {
                 if (
                     change.Kind == SiteChangeKind.Commit
-                    || IncomingChanges.IsNew(rows, table, change.Kind, IncomingChanges.ParseAndValidate(change, table, rows.Position.Time + TimeSpan.MicrosecondsPerDay, rows))
+                    || IncomingChanges.IsNew(
+                        rows,
+                        table,
+                        change.Kind,
+                        IncomingChanges.ParseAndValidate(
+                            change,
+                            table,
+                            rows.Position.Time + TimeSpan.MicrosecondsPerDay,
+                            rows
+                        )
+                    )
                 )
                 {
                     var isJustLost = change.Kind == SiteChangeKind.Lost && !copies;
@@ -209,7 +219,7 @@ internal sealed class ModelSite : IDisposable
                 var record = SharedRecord.Read(row.Value);
                 var time = SharedRows.LatestTimeIn(record.Versions.Seen);
                 if (
-                    record.IsTombstone
+                    (record.IsTombstone || (record.IsDeleted && PageFeatures.Of(_format).LateErasure))
                     && time < rows.Position.Time
                     && heads.TrueForAll(head => row.Revision <= head?.Confirmed && time < head.Time)
                 )

@@ -13,15 +13,21 @@ public sealed class SiteModelTests
     [InlineData("newest", true)]
     [InlineData("record", true)]
     [InlineData("merge", true)]
-    public void Sites_keep_each_write_and_agree_in_any_story(string rule, bool restores) =>
+    [InlineData("merge", false, PageFormats.Seventh)]
+    [InlineData("merge", true, PageFormats.Seventh)]
+    public void Sites_keep_each_write_and_agree_in_any_story(
+        string rule,
+        bool restores,
+        byte format = PageFormats.Third
+    ) =>
         Gen
             .Int.Seeded()
             .Sample(
                 seed =>
                 {
-                    if (Play(rule, restores, seed, traces: false) is not null)
+                    if (Play(rule, restores, format, seed, traces: false) is not null)
                     {
-                        Assert.Fail(Play(rule, restores, seed, traces: true)!);
+                        Assert.Fail(Play(rule, restores, format, seed, traces: true)!);
                     }
                 },
                 iter: 25
@@ -211,10 +217,10 @@ public sealed class SiteModelTests
         [.. site.Lost("k").Select(static one => one.IsDelete ? "delete" : Text(one.Content))];
 
     /// <returns>The first promise that was broken; null for none.</returns>
-    private static string? Play(string rule, bool restores, int seed, bool traces)
+    private static string? Play(string rule, bool restores, byte format, int seed, bool traces)
     {
         var chance = new Random(seed);
-        using var story = new SiteStory(rule) { Traces = traces };
+        using var story = new SiteStory(rule, format: format) { Traces = traces };
         for (var step = 0; step < 300; step++)
         {
             var (site, what) = (chance.Next(3), chance.Next(restores ? 99 : 94));

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine.Versions;
 using static RaftCluster.Tests.StateMachine.Entries;
 
@@ -13,13 +14,13 @@ internal sealed class SiteStory : IDisposable
     private bool _mayListMore;
 
     /// <summary>Each site's clock is behind that of the one before.</summary>
-    public SiteStory(string rule, bool hasRealIds = false)
+    public SiteStory(string rule, bool hasRealIds = false, byte format = PageFormats.Third)
     {
         Sites =
         [
             .. Enumerable
                 .Range(0, 3)
-                .Select(at => new ModelSite(at, rule, () => (_time += 10) - (at * 203), hasRealId: hasRealIds)),
+                .Select(at => new ModelSite(at, rule, () => (_time += 10) - (at * 203), format, hasRealId: hasRealIds)),
         ];
         Rest();
         _mayListMore = rule == "merge";

@@ -19,6 +19,9 @@ internal sealed partial class SharedHistory(World world)
     /// <summary>The rule <c>merge</c>, with a sum.</summary>
     public const string Sums = "sums";
 
+    /// <summary>The key of the row in <see cref="Sums"/> that has a TTL.</summary>
+    public const string ExpiringCounter = "expiring";
+
     /// <summary>The rule <c>home</c>.</summary>
     public const string Homes = "homes";
 

@@ -44,8 +44,9 @@ internal sealed class SiteAudit(LinkedSites sites, SharedHistory history, World 
     public string? FindTombstone() =>
         sites.Nodes.Find(node =>
             _ofVersions
+                .Append(SharedHistory.Sums)
                 .SelectMany(table => node.RowsOf(SystemTables.Versions, SharedRows.KeysOf(table)))
-                .Any(row => SharedRecord.Read(row.Value).IsTombstone)
+                .Any(row => SharedRecord.Read(row.Value).IsDeleted)
         )
             is { } keeper
             ? $"{keeper} keeps a tombstone"
@@ -91,11 +92,17 @@ internal sealed class SiteAudit(LinkedSites sites, SharedHistory history, World 
     private string? FindWrongSum()
     {
         using var rows = sites.Nodes[0].Store.Read();
-        foreach (var ((table, key), writes) in history.Rows.Where(row => row.Value is [{ Bit: > 0 }, ..]))
+        foreach (var ((table, key), writes) in history.Rows.Where(row => row.Value.Exists(write => write.Bit > 0)))
         {
             var row = rows.Get(table, Encoding.UTF8.GetBytes(key), rows.Position.Revision);
             var sum = row is null ? 0 : (long)JsonNode.Parse(row.Value.Span)!["n"]!;
-            var least = writes.Where(write => write.IsCertain).Sum(write => write.Bit);
+
+            // A delete may have removed any addition that was committed before it.
+            var deletedAt = writes.Where(write => write.IsDelete).Max(write => write.CommittedAt);
+            var least = writes
+                .Where(write => write.IsCertain && key != SharedHistory.ExpiringCounter)
+                .Where(write => deletedAt is null || write.CommittedAt > deletedAt)
+                .Sum(write => write.Bit);
             var most = writes
                 .Where(write => table == SharedHistory.Homes ? !write.IsRejected : write.CommittedAt is not null)
                 .Sum(write => write.Bit);

@@ -28,7 +28,7 @@ internal sealed class SiteClients(LinkedSites sites, SharedHistory history, Worl
 
     public Task SendOneAsync()
     {
-        var (site, kind) = (world.Pick(sites.All), world.Random.Next(100));
+        var (site, kind) = (world.Pick(sites.All), world.Random.Next(115));
         var table = world.Chance(0.5) ? SharedHistory.Newest : SharedHistory.Record;
         var key = $"k{world.Random.Next(world.Chance(0.5) ? HotRows : RowCount)}";
         return kind switch
@@ -36,6 +36,7 @@ internal sealed class SiteClients(LinkedSites sites, SharedHistory history, Worl
             < 20 => ReadAsync(site, table, key),
             < 35 => AddToSumAsync(site),
             < 50 => AddAtHomeAsync(site),
+            >= 100 => ChangeCounterAsync(site),
             < 65 => WriteAsync(
                 new SharedWrite(history.NextMark, site, table, key) { IsDelete = true },
                 "delete",
@@ -73,6 +74,25 @@ internal sealed class SiteClients(LinkedSites sites, SharedHistory history, Worl
         return WriteAsync(write, "add", Addend(write));
     }
 
+    /// <summary>Counters come and go, so that the sites forget their tombstones at different times.</summary>
+    private Task ChangeCounterAsync(SimulatedSite site)
+    {
+        var key = world.Pick<string>(["c0", "c1", SharedHistory.ExpiringCounter]);
+        var adds = history.Of(SharedHistory.Sums, key).Count(static write => write.Bit > 0);
+        if (adds == BitsInRow || world.Chance(0.4))
+        {
+            var delete = new SharedWrite(history.NextMark, site, SharedHistory.Sums, key) { IsDelete = true };
+            return WriteAsync(delete, "delete", members: "");
+        }
+
+        var write = new SharedWrite(history.NextMark, site, SharedHistory.Sums, key) { Bit = 1L << adds };
+        return WriteAsync(
+            write,
+            "add",
+            Addend(write) + (key == SharedHistory.ExpiringCounter ? ",\"ttl\":\"3s\"" : "")
+        );
+    }
+
     private async Task WriteAsync(SharedWrite write, string op, string members)
     {
         history.Add(write);
@@ -83,8 +103,9 @@ internal sealed class SiteClients(LinkedSites sites, SharedHistory history, Worl
             Operation("put", SharedHistory.Marks, "a", mark),
             Operation("put", SharedHistory.Marks, "b", mark)
         );
-        operations +=
-            write.Table == SharedHistory.Sums ? $",{Operation("patch", write.Table, write.Key, _padding)}" : "";
+        operations += write is { Table: SharedHistory.Sums, IsDelete: false }
+            ? $",{Operation("patch", write.Table, write.Key, _padding)}"
+            : "";
         var reply = await sites.SendAsync(write.Site, "POST", "/v1/txn", $$"""{"then":[{{operations}}]}""");
         write.IsRejected = reply.IsRejected;
         Written += reply.IsDone ? 1 : 0;

@@ -81,6 +81,11 @@ internal static partial class IncomingChanges
             return false;
         }
 
+        if (stored.HasForgotten(incoming, () => SharedRows.Forgotten(rows, table.Name, revision)))
+        {
+            return false;
+        }
+
         incoming = WithoutOriginsFoldedHere(rows, table, incoming, stored);
 
         // The merge skips a record that would revive only some of a row's expired writes. Example: the concurrent

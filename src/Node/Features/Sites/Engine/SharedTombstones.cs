@@ -81,18 +81,13 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows);
         var found = new List<(Table, SweepLimit)>();
-        // Tables that merge by columns are left out. Their deleted rows keep more than a tombstone, such as the amounts
-        // of sums, which later merges need and the table's one version vector could not hold.
-        var tables = SitePageBuilder
-            .SharedTables(rows, local.Definitions)
-            .Where(static table => table.Definition.Conflicts != ConflictRule.Merge);
-        foreach (var table in tables)
+        foreach (var table in SitePageBuilder.SharedTables(rows, local.Definitions))
         {
             var heads = table.Definition.Sites.Where(site => site != self?.Name).Select(caughtUpHead).ToList();
 #if CHAOS
             if (Mutant.Is(SiteMutants.ForgetDeletesEarly))
             {
-                found.Add((table, new SweepLimit(rows.Position.Revision, long.MaxValue, Folds: false)));
+                found.Add((table, new SweepLimit(rows.Position.Revision, long.MaxValue, Forgets: true, Folds: false)));
                 continue;
             }
 
@@ -105,13 +100,13 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 var completeBefore = Math.Min(rows.Position.Time, heads.Min(static head => head!.Time));
 
                 // This site needs the merge rules that fold, and every site the page format for folded records.
-                var folds =
-                    PageFeatures.Of(self?.MergeRulesVersion).FoldedOrigins
-                    && PageFeatures.Of(PageFormats.OfAll(rows, table.Definition.Sites)).FoldedOrigins;
+                var ofAll = PageFeatures.Of(PageFormats.OfAll(rows, table.Definition.Sites));
+                var folds = PageFeatures.Of(self?.MergeRulesVersion).FoldedOrigins && ofAll.FoldedOrigins;
 #if CHAOS
                 folds &= !Mutant.Is(SiteMutants.KeepEndedOrigins);
 #endif
-                found.Add((table, new SweepLimit(confirmedByAll, completeBefore, folds)));
+                var forgets = table.Definition.Conflicts != ConflictRule.Merge || ofAll.LateErasure;
+                found.Add((table, new SweepLimit(confirmedByAll, completeBefore, forgets, folds)));
             }
         }
 
@@ -168,8 +163,9 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
     /// <summary>Whether a record is a tombstone that all sites have, and no earlier write can still arrive.</summary>
     private static bool IsForgettable(Row row, SharedRecord record, SweepLimit limit) =>
-        row.Revision <= limit.ConfirmedByAll
-        && record.IsTombstone
+        limit.Forgets
+        && row.Revision <= limit.ConfirmedByAll
+        && record.IsDeleted
         && SharedRows.LatestTimeIn(record.Versions.Seen) < limit.CompleteBefore;
 
     /// <summary>
@@ -187,7 +183,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
         return ended.Origins.IsEmpty ? ended : ended.Where(write => write.Time < limit.CompleteBefore);
     }
 
-    /// <summary>The writes of a row that all sites have, if its record keeps the value of one; otherwise null.</summary>
+    /// <summary>The writes of a row that all sites have, if its record keeps the value of one; else null.</summary>
     private static VersionVector? FindErasable(IRowReader rows, Row row, SharedRecord record, SweepLimit limit)
     {
         // A tombstone that is not confirmed yet goes as a whole later, and rewriting it would only delay that.
@@ -198,7 +194,9 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
         }
 
         var seen = (isConfirmed ? record : ReadConfirmed(rows, row, limit))?.Versions.Seen;
-        return seen is not null && ExpiredValues.UnseenBy(record, seen).Length < record.BeforeExpiry.Length ? seen : null;
+        return seen is not null && ExpiredValues.UnseenBy(record, seen).Length < record.BeforeExpiry.Length
+            ? seen
+            : null;
     }
 
     /// <summary>
@@ -216,6 +214,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     /// <param name="CompleteBefore">
     /// The time, in microseconds since 1970, before which all their writes are here.
     /// </param>
+    /// <param name="Forgets">False if it merges by columns, and an older site needs its tombstones.</param>
     /// <param name="Folds">Whether all its sites can merge records that lack their folded origins.</param>
-    private readonly record struct SweepLimit(long ConfirmedByAll, long CompleteBefore, bool Folds);
+    private readonly record struct SweepLimit(long ConfirmedByAll, long CompleteBefore, bool Forgets, bool Folds);
 }

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// <summary>
 /// A site's leader runs these loops. One brings the site's identity, its links and its failovers in line with what
 /// is stored. Three others clean up: they remove old lost versions, expire rows whose lease no site will end (orphans),
-/// and forget tombstones that all sites have.
+/// and forget tombstones that all sites have. The last one counts the tombstones.
 /// </summary>
 /// <param name="stop">Cancelled before this is disposed.</param>
 internal sealed class SiteLeader(
@@ -39,6 +39,12 @@ internal sealed class SiteLeader(
     private readonly HomeManager _homes = new(local, links.StateOf);
     private readonly SemaphoreSlim _wake = new(0);
 
+    /// <summary>The count of the latest term in which this node has led.</summary>
+    private volatile TombstoneCount? _tombstoneCount;
+
+    /// <inheritdoc cref="TombstoneCount.Value"/>
+    public long? Tombstones => _tombstoneCount?.Value;
+
     private TimeSpan TombstoneSweepInterval =>
         TimeSpan.FromSeconds(Math.Clamp(backlogLimit.TotalSeconds / SweepsPerBacklogLimit, min: 1, SecondsPerHour));
 
@@ -47,7 +53,7 @@ internal sealed class SiteLeader(
             Math.Clamp(backlogLimit.TotalSeconds / ComparisonsPerBacklogLimit, min: 10, 6 * SecondsPerHour)
         );
 
-    /// <summary>Serves one term: runs the four loops until the leadership ends, and then stops the links.</summary>
+    /// <summary>Serves one term: runs the loops until the leadership ends, and then stops the links.</summary>
     public async Task LeadAsync(CancellationToken leadershipEnded)
     {
         var leading = local with { LeaderSince = local.Store.Applied.Revision };
@@ -56,6 +62,7 @@ internal sealed class SiteLeader(
             IsDiskLow = leading.IsDiskLow,
         };
         var tombstones = new SharedTombstones(leading, links.CaughtUpHeadOf);
+        var count = _tombstoneCount = new TombstoneCount(leading.Store);
         var orphans = new OrphanedRows(leading, log);
         await Task.WhenAll(
             RepeatAsync(
@@ -68,6 +75,14 @@ internal sealed class SiteLeader(
             Every(
                 TombstoneSweepInterval,
                 () => links.IsEmpty ? Task.CompletedTask : tombstones.SweepAsync(leadershipEnded)
+            ),
+            Every(
+                _pollInterval,
+                () =>
+                {
+                    count.Step();
+                    return Task.CompletedTask;
+                }
             )
         );
         await links.StopAllAsync();

@@ -91,6 +91,9 @@ internal sealed class SiteService : IAsyncDisposable
     /// <summary>For how long history is kept for a site that has not confirmed it.</summary>
     public TimeSpan BacklogLimit { get; }
 
+    /// <summary>The tombstones of all shared tables; null until this leader has counted them.</summary>
+    public long? Tombstones => _leader.Tombstones;
+
     /// <summary>Whether this node is the leader, and so runs the links.</summary>
     public bool IsLeader => _local.Consensus.LedTerm != 0;
 

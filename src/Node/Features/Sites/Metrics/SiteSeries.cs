@@ -30,6 +30,10 @@ internal static class SiteSeries
         Sites,
         "site"
     );
+    public static readonly SeriesDefinition SiteTombstones = _all.Gauge(
+        "raftcluster_site_tombstones",
+        "Tombstones of deleted and expired rows in shared tables, as last counted; leader only."
+    );
     public static readonly SeriesDefinition SiteClockOffset = _all.Gauge(
         "raftcluster_site_clock_offset_seconds",
         "How far the clock of another site is ahead of this cluster's; leader only.",
