@@ -172,7 +172,12 @@ public sealed class EnsureTests
         await ShareAsync($$"""{ {{Old}},"sites":["eu","us"]}""", eu, us);
 
         Assert.Equal("200 table-protected t, index-created n", await EnsureAsync(us, Old + Sites));
-        Assert.Equal("409 not-applied", await EnsureAsync(us, New + Sites));
+        Assert.Equal("200 column-widened n, column-added paid", await EnsureAsync(us, New + Sites));
+        await eu.WhenResponseAsync(
+            "the owner has the column",
+            Table,
+            static table => table.Text.Contains("paid", StringComparison.Ordinal)
+        );
         await EnsureAsync(eu, New + Sites);
         await eu.SetAsync("a", Paid);
 
