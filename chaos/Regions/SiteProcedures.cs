@@ -71,14 +71,23 @@ internal static class SiteProcedures
     {
         var (eu, us, _) = world.Draw();
         var page = world.Drill.Page(NewerDisk);
-        await RestartAsync(eu, data => $"cp -a {data} {data}.snapshot");
-        await world.Tables.WriteAsync(eu);
         await world.Tables.SyncAsync(world.Regions);
+
+        // The snapshot lacks only a write that no other site has, so none of them can notice the rollback.
         world.Links.Cut(eu);
+        foreach (var host in eu.Hosts)
+        {
+            var node = host.Node!.ProcessId;
+            _ = await host.RunAsync(
+                $"kill -STOP {node} && cp -a {host.Data} {host.Data}.snapshot && kill -CONT {node}"
+            );
+        }
+
         await world.Tables.PutAsync(eu, SharedTables.Notes, "unsent");
-        await RestartAsync(eu, data => $"mv {data} {data}.newer && mv {data}.snapshot {data}");
+        await eu.KillAsync();
         world.Links.Heal(eu);
-        await world.Tables.SyncAsync(world.Regions);
+        await RestartAsync(eu, data => $"mv {data} {data}.newer && mv {data}.snapshot {data}");
+        await world.Drill.UntilAsync($"{eu} is fit", eu.WhyUnfitAsync);
         await world.Tables.WriteAsync(eu);
         await world.Tables.SyncAsync(world.Regions);
         await RestartAsync(eu, data => $"rm -r {data} && mv {data}.newer {data}");
