@@ -21,7 +21,7 @@ internal static class ReadOnlyMembers
 
     /// <summary>Null for a member that needs none, such as a computed property.</summary>
     /// <param name="property">The member.</param>
-    /// <param name="hasArguments">Whether a read passes stored values to the constructor of its type.</param>
+    /// <param name="hasArguments">Whether its type's constructors have parameters, and none has its name.</param>
     /// <exception cref="NotSupportedException">The member has data that can't be read back.</exception>
     internal static Action<object, object?>? SetterOf(JsonPropertyInfo property, bool hasArguments) =>
         property.AttributeProvider switch

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
@@ -47,10 +48,20 @@ internal static class WebJson
 
     private static void KeepAllData(JsonTypeInfo type)
     {
-        var hasArguments = type.Properties.Any(static one => one.AssociatedParameter is { IsMemberInitializer: false });
+        // Any constructor may have made the stored row, such as the primary one of a struct, which a read skips.
+        string?[] arguments =
+        [
+            .. type
+                .Type.GetConstructors(BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic)
+                .SelectMany(static constructor => constructor.GetParameters())
+                .Where(parameter => parameter.ParameterType != type.Type)
+                .Select(static parameter => parameter.Name),
+        ];
         foreach (var property in type.Properties.Where(static one => one is { Get: not null, Set: null }))
         {
-            property.Set = ReadOnlyMembers.SetterOf(property, hasArguments);
+            var name = (property.AttributeProvider as MemberInfo)?.Name;
+            var mayBeDerived = arguments is not [] && !arguments.Contains(name, StringComparer.OrdinalIgnoreCase);
+            property.Set = ReadOnlyMembers.SetterOf(property, mayBeDerived);
         }
 
         if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })

@@ -125,8 +125,19 @@ public sealed class PlainTypeTests : AccountTests
             Client.Table<Sentence>("t").GetAsync("1", null, Cancellation)
         );
 
+        Assert.Throws<NotSupportedException>(() => Client.Table<Crate<Rectangle>>("t"));
         Assert.Contains("property full is read-only", value.Message, StringComparison.Ordinal);
         Assert.Contains("property words is read-only", list.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Struct_reads_the_property_that_its_constructor_takes()
+    {
+        await StoreAsync("{'content':{'amount':5}}");
+
+        var crate = (await Client.Table<Crate<Money>>("t").GetAsync("1", null, Cancellation)).Row!.Value;
+
+        Assert.Equal(5, crate.Content.Amount);
     }
 
     [Fact]
@@ -262,6 +273,16 @@ public sealed class PlainTypeTests : AccountTests
     private sealed record Person(string First, string Last)
     {
         public string Full { get; } = $"{First} {Last}";
+    }
+
+    private readonly record struct Rectangle(int Width, int Height)
+    {
+        public int Area { get; } = Width * Height;
+    }
+
+    private readonly struct Money(decimal amount)
+    {
+        public decimal Amount { get; } = amount;
     }
 
     private sealed record Sentence(string Text)
