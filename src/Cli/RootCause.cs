@@ -12,6 +12,7 @@ internal static class RootCause
     internal static string Of(Exception failure) =>
         failure switch
         {
+            TimeoutException { InnerException: AuthenticationException download } => download.Message,
             TimeoutException or OperationCanceledException => "it did not respond in time",
             AuthenticationException { Message: var text }
                 when text.Contains("corrupted frame", StringComparison.Ordinal) => "that port does not use TLS",

@@ -1,4 +1,6 @@
 using System.Net.Security;
+using System.Security.Authentication;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftCluster.Node.Platform.Outbound;
 using RaftCluster.Shared;
@@ -22,15 +24,27 @@ internal static class CollectorClient
 
         if (FileOf("CLIENT_CERTIFICATE") is { } file)
         {
-            var (key, chain) = (FileOf("CLIENT_KEY"), Read(file));
-            var own =
-                chain.Count > 0
-                    ? PemFile.ForTls(X509Certificate2.CreateFromPem(TextFile.Read(file), TextFile.Read(key ?? file)))
-                    : X509CertificateLoader.LoadPkcs12FromFile(file, password: null);
-            handler.SslOptions.ClientCertificateContext = SslStreamCertificateContext.Create(own, chain, offline: true);
+            handler.SslOptions.ClientCertificateContext = ReadOwn(file, FileOf("CLIENT_KEY") ?? file);
         }
 
         return new HttpClient(handler) { Timeout = timeout };
+    }
+
+    private static SslStreamCertificateContext ReadOwn(string file, string key)
+    {
+        try
+        {
+            var chain = Read(file);
+            var own =
+                chain.Count > 0
+                    ? PemFile.ForTls(X509Certificate2.CreateFromPem(TextFile.Read(file), TextFile.Read(key)))
+                    : X509CertificateLoader.LoadPkcs12FromFile(file, password: null);
+            return SslStreamCertificateContext.Create(own, chain, offline: true);
+        }
+        catch (Exception unfit) when (unfit is CryptographicException or ArgumentException)
+        {
+            throw new IOException($"{file} and {key} are not a certificate and its key: {unfit.Message}", unfit);
+        }
     }
 
     private static string? FileOf(string variable) =>
@@ -42,15 +56,17 @@ internal static class CollectorClient
     private static RemoteCertificateValidationCallback AlsoTrusting(X509Certificate2Collection authorities) =>
         (_, presented, sent, errors) =>
         {
-            if (errors != SslPolicyErrors.RemoteCertificateChainErrors)
+            if (errors == SslPolicyErrors.RemoteCertificateChainErrors)
             {
-                return errors == SslPolicyErrors.None;
+                // The handshake's policy has the intermediate certificates, and requires one for a server.
+                using var chain = new X509Chain { ChainPolicy = sent!.ChainPolicy.Clone() };
+                chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
+                chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
+                errors = chain.Build((X509Certificate2)presented!) ? SslPolicyErrors.None : errors;
             }
 
-            // The handshake's policy has the intermediate certificates, and requires one for a server.
-            using var chain = new X509Chain { ChainPolicy = sent!.ChainPolicy.Clone() };
-            chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-            chain.ChainPolicy.CustomTrustStore.AddRange(authorities);
-            return chain.Build((X509Certificate2)presented!);
+            return errors == SslPolicyErrors.None
+                ? true
+                : throw new AuthenticationException($"the collector's certificate is rejected: {errors}");
         };
 }
