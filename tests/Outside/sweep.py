@@ -202,7 +202,10 @@ def await_stalled_leaderless_disk(cluster):
     """n1 sends away the writes that need its disk, and takes the others."""
     row = "/v1/tables/carts/rows/a"
     wait(lambda: "n1's rejection", lambda: "is stalled; nothing was done" in cluster.ask(0, "PUT", row, {}, "1s")[1])
-    cluster.put(1, row, {})
+    endpoints = ",".join(f"http://127.0.0.1:{port}" for port in cluster.ports)
+    command = [RAFTCTL, "--endpoints", endpoints, "--timeout", "60s", "row", "put", "carts", "a", "{}"]
+    if subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode != 0:
+        raise FailedError("raftctl did not move on from n1's stalled disk")
     cluster.put(0, "/v1/tables/visits/rows/a", {})
 
 
@@ -214,11 +217,14 @@ def begin_audited_request(cluster, pool):
     return response
 
 
-def stop_beside_hung_backups(cluster):
-    cluster.set_mode("silent", "backup")
+def stop_beside_hung_disks(cluster):
+    """n2 can close its data directory, and n1 can't."""
+    cluster.set_mode("silent", "backup", "leaderless")
+    await_stalled_leaderless_disk(cluster)
     await_doctor(cluster, ["backup n2 the backups"])
-    cluster.processes[1].terminate()
-    wait(lambda: "n2's clean exit", lambda: cluster.processes[1].poll() == 0)
+    for process in cluster.processes[:2]:
+        process.terminate()
+    wait(lambda: "the exits of n1 and n2", lambda: [one.poll() for one in cluster.processes[:2]] == [5, 0])
 
 
 def run(cluster, shim, mode, count, *, is_dns):
@@ -254,7 +260,7 @@ def run(cluster, shim, mode, count, *, is_dns):
     if (now := cluster.terms()) != terms:
         raise FailedError(f"there was an election: the terms went from {terms} to {now}")
     if mode == "silent" and not is_dns:
-        stop_beside_hung_backups(cluster)
+        stop_beside_hung_disks(cluster)
 
 
 def main():

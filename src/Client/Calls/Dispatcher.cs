@@ -179,6 +179,11 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
             {
                 _selector.Avoid(endpoint);
                 Learn(call, attempt);
+                if (attempt is Attempt.Responded { Problem.Code: "too-few-copies" })
+                {
+                    // Any node takes a leaderless request, so this one gains nothing by having named itself the leader.
+                    _selector.Avoid(endpoint);
+                }
             }
 
             remaining = timeout - options.Time.GetElapsedTime(started);

@@ -58,6 +58,7 @@ internal sealed partial class NodeHost(
     /// <returns>Why it could not start or continue; null after a clean stop.</returns>
     public async Task<StartFault?> RunAsync()
     {
+        using var closing = new ClosingLimit(options.Data);
         using var audit = AuditLog.Of(options, options.Data, time);
         // Write the audit line while the log and the rows are opened, so that it does not delay startup.
         var startRecorded = Task.Run(() => RecordStartAsync(audit));
@@ -71,7 +72,7 @@ internal sealed partial class NodeHost(
                 warn: what => LogProblem(log, options.Node, what),
                 synced: diagnosis.RecordSync
             );
-            return await startRecorded ?? await RunWithStorageAsync(storage, audit) ?? _exposure;
+            return await startRecorded ?? await RunWithStorageAsync(storage, audit, closing) ?? _exposure;
         }
         catch (StorageException unusable)
         {
@@ -81,7 +82,7 @@ internal sealed partial class NodeHost(
     }
 
     /// <summary>Checks the options against the stored state, and opens the consensus layer.</summary>
-    private async Task<StartFault?> RunWithStorageAsync(NodeStorage storage, AuditLog audit)
+    private async Task<StartFault?> RunWithStorageAsync(NodeStorage storage, AuditLog audit, ClosingLimit closing)
     {
         try
         {
@@ -151,7 +152,7 @@ internal sealed partial class NodeHost(
             }
 
             return await consensus.Core.Claim.MayStartAsync(stop.Token)
-                ? await ServeAsync(storage, space, consensus, audit)
+                ? await ServeAsync(storage, space, consensus, audit, closing)
                 : null;
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
@@ -166,7 +167,8 @@ internal sealed partial class NodeHost(
         NodeStorage storage,
         NodeSpace space,
         ConsensusNode consensus,
-        AuditLog audit
+        AuditLog audit,
+        ClosingLimit closing
     )
     {
         var store = storage.Rows;
@@ -300,6 +302,7 @@ internal sealed partial class NodeHost(
 
             await StopAsync(api, consensus, leaving: joinsAgain ? null : replica, isRemoved: removed is not null);
             await (backupScheduler?.StopAsync() ?? Task.CompletedTask);
+            closing.Start();
             folder.WasLeftOpen = folder.WasLeftOpen && storage.LacksEarlierWrites();
             return removed is not null ? new(ExitCode.Removed, removed)
                 : startsAgain ? NodeProcess.StartAgain
