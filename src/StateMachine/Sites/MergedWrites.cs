@@ -59,7 +59,12 @@ internal static class MergedWrites
             return RowVersions.Of(row.Remove(stamp, seen: null, head: default, mayBranch));
         }
 
-        var edit = new MergedEdit(row, stamp, table.Forms) { RestartsParts = shared.ErasesLate };
+        var edit = new MergedEdit(row, stamp, table.Forms)
+        {
+            RestartsParts = shared.ErasesLate,
+            KeepsOverLongNumbers = table.KeepsOverLongNumbers,
+            AssignsOverLongNumbers = table.KeepsOverLongNumbers,
+        };
         edit.Put(json, named: named);
         return RowVersions.Of(edit.End(head: default, mayBranch));
     }

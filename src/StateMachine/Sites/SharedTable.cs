@@ -65,6 +65,12 @@ internal sealed class SharedTable(string name)
     /// </summary>
     public ulong BaseOrigin { get; private init; }
 
+    /// <summary>
+    /// See <see cref="MergedEdit.KeepsOverLongNumbers"/>. Only a definition with recorded changes does that, because
+    /// only entries of <see cref="EntryFormats.OfUnitedDefinitions"/> store one.
+    /// </summary>
+    public bool KeepsOverLongNumbers { get; private init; }
+
     /// <summary>Reads a stored definition; null when it is empty, or of a table that is not shared.</summary>
     public static SharedTable? Read(string name, ReadOnlySpan<byte> definition)
     {
@@ -96,6 +102,7 @@ internal sealed class SharedTable(string name)
             Sites = [.. root.GetProperty("sites").EnumerateArray().Select(static site => site.GetString()!)],
             Homes = RowHomes.Read(root),
             IsCatchingUp = hasSharing && sharing.TryGetProperty("held", out _),
+            KeepsOverLongNumbers = hasSharing && sharing.TryGetProperty("changes", out _),
             BaseOrigin = hasSharing ? SiteNames.ParseOrigin(sharing.GetProperty("base").GetString()!) : 0,
         };
     }

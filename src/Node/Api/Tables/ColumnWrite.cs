@@ -59,8 +59,9 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
         };
         if (
             isNew
-            && At(revision)?.Definition.Find(name) is { } added
-            && HiddenColumns.RiskOfAdding(before!, added, "this column") is { } risk
+            && At(revision)?.Definition is { } after
+            && after.Find(name) is { } added
+            && HiddenColumns.RiskOfAdding(before!, after, added, "this column") is { } risk
         )
         {
             if (!request.IsReplayed)

@@ -245,7 +245,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
                     continue;
                 }
 
-                if (Check(row, out var patch) is { } unfit)
+                if (Check(rows, row, out var patch) is { } unfit)
                 {
                     return Reject(unfit);
                 }
@@ -315,13 +315,13 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
 
     /// <summary>Applies all checks to one row. Returns the error if it does not fit, and otherwise null.</summary>
     /// <param name="patch">What makes the row fit, unless it has changed by then; null if it needs nothing.</param>
-    private Problem? Check(Row row, out Operation? patch)
+    private Problem? Check(IRowReader rows, Row row, out Operation? patch)
     {
         patch = null;
         List<(Column Column, byte[] Value)>? members = null;
         foreach (var check in checks)
         {
-            if (!check.Fits(row.Value, out var value))
+            if (!check.Fits(row.Value, out var value) || check.HidesNull(rows, table.Name, row))
             {
                 var key = Encoding.UTF8.GetString(row.Key.Span);
                 var (path, detail, _) = check.Error!;

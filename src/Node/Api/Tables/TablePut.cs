@@ -226,7 +226,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         }
 
         var sumError = PreconditionHolds(request, existing)
-            ? MergeDefinition.CheckNewSums(existing?.Definition, definition, rows.SizeOf(table), protects, checks)
+            ? MergeDefinition.CheckColumns(existing?.Definition, definition, rows.SizeOf(table), protects, checks)
             : null;
         if (sumError is not null)
         {
@@ -243,7 +243,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         {
             IsEnsured = Ensures || existing is { Definition.IsEnsured: true },
             FormerColumns = keepsRecords
-                ? FormerColumn.After(existing?.Definition, definition, NamedColumn, Erases)
+                ? FormerColumn.After(existing?.Definition, definition, rows.Position.Revision, NamedColumn, Erases)
                 : [],
         };
         var stored = DefinitionWriter.Stored(definition);

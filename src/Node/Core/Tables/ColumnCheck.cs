@@ -1,4 +1,5 @@
 using RaftCluster.Shared;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Core.Tables;
@@ -33,12 +34,28 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
     /// <summary>Whether the column stays as it is, and its numbers must only be within the limits of a sum.</summary>
     public bool OnlyLimitsSum { get; init; }
 
+    /// <summary>If not 0, the only check is <see cref="HidesNull"/>, which compares with this revision.</summary>
+    public long NullsUpTo { get; init; }
+
     /// <summary>Whether a patch from <see cref="Fits"/> erases a value, and does not convert it.</summary>
     public static bool Erases(byte[] patch) => patch == _removal;
 
     /// <summary>Whether a JSON value is missing, no number, or a number that a sum can have.</summary>
     public static bool FitsSum(ReadOnlySpan<byte> json) =>
         json.IsEmpty || !ColumnKind.Number.Holds(json) || SumParts.IsWithinLimits(json);
+
+    /// <summary>
+    /// Whether a row showed null in a dropped column because it lacks it, and would now show the default. A row that
+    /// was replaced since the drop lacks it too, and only the history can tell the two apart.
+    /// </summary>
+    public bool HidesNull(IRowReader rows, string table, Row row)
+    {
+        return row.Created <= NullsUpTo
+            && Lacks(row)
+            && (NullsUpTo < rows.OldestRevision || (rows.Get(table, row.Key.Span, NullsUpTo) is { } old && Lacks(old)));
+
+        bool Lacks(Row one) => one.Value[RowFilter.Find(one.Value.Span, After.Utf8Name)].IsEmpty;
+    }
 
     /// <summary>Whether a stored row is valid under the changed column, possibly after a patch.</summary>
     /// <param name="patch">
@@ -49,9 +66,9 @@ internal sealed record ColumnCheck(Column? Before, Column After, ValidationError
     {
         patch = null;
         var stored = row[RowFilter.Find(row.Span, After.Utf8Name)];
-        if (OnlyLimitsSum)
+        if (OnlyLimitsSum || NullsUpTo > 0)
         {
-            return FitsSum(stored.Span);
+            return !OnlyLimitsSum || FitsSum(stored.Span);
         }
 
         if (Restores && !stored.IsEmpty && Before?.Shows(stored.Span) == false && After.Shows(stored.Span))

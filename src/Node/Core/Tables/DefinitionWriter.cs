@@ -94,6 +94,11 @@ internal static class DefinitionWriter
             json.WriteString("name", column.Name);
             json.WriteNumber("values", (byte)column.Values);
             json.WriteBoolean("omitted", column.IsOmitted);
+            if (column.NullsUpTo is { } revision)
+            {
+                json.WriteNumber("nullsUpTo", revision);
+            }
+
             json.WriteEndObject();
         }
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using RaftCluster.StateMachine.Json;
+using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Core.Tables;
 
@@ -9,14 +10,20 @@ namespace RaftCluster.Node.Core.Tables;
 /// Whether a whole definition has only left it out. An older program does that unawares, so adding the column again
 /// must not erase its values.
 /// </param>
-internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitted)
+/// <param name="NullsUpTo">
+/// In a shared table that merges columns: the last revision with the column, if rows may have shown null in it without
+/// storing that, and otherwise 0. Null in other tables, and in the records of releases that did not store this.
+/// </param>
+internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitted, long? NullsUpTo)
 {
     /// <summary>The former columns after a change of a definition, newest first.</summary>
+    /// <param name="revision">The current revision.</param>
     /// <param name="named">The column that the request adds or drops explicitly; null for a whole definition.</param>
     /// <param name="erases">Whether the request asks to erase even the values of an omitted column.</param>
     public static ImmutableArray<FormerColumn> After(
         TableDefinition? before,
         TableDefinition after,
+        long revision,
         string? named,
         bool erases = false
     )
@@ -30,7 +37,13 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
             from column in before.Columns
             where after.Find(column.Name) is null
             let earlier = before.FindFormer(column.Name)?.Values ?? ValueKinds.None
-            select new FormerColumn(column.Name, column.Shown | earlier, IsOmitted: column.Name != named);
+            let nullsUpTo = MayLackNulls(before, column) ? revision : 0
+            select new FormerColumn(
+                column.Name,
+                column.Shown | earlier,
+                IsOmitted: column.Name != named,
+                before is { Sites.IsEmpty: false, Conflicts: ConflictRule.Merge } ? nullsUpTo : null
+            );
         var stillHidden =
             from former in before.FormerColumns
             where !(former.Name == named && StartsEmpty(before, named, erases))
@@ -50,4 +63,12 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
     public static bool Returns(TableDefinition before, Column column) =>
         before.FindFormer(column.Name) is { IsOmitted: true } former
         && (former.Values & (before.Find(column.Name)?.Hidden ?? ValueKinds.All) & column.Shown) != ValueKinds.None;
+
+    /// <summary>
+    /// Whether <c>add</c> may have created rows that lack a column with a default, and so show null in it. It creates
+    /// no row if that would lack a required column.
+    /// </summary>
+    private static bool MayLackNulls(TableDefinition table, Column column) =>
+        column is { Nullable: true, ValueInOlderRows: null, Default: ColumnDefault.Constant }
+        && table.Columns.Count(static other => other is { Nullable: false, ValueInOlderRows: null }) <= 1;
 }

@@ -53,7 +53,7 @@ internal static class HiddenColumns
 
         foreach (var column in after.Columns.Where(each => before.Find(each.Name) is null))
         {
-            if (RiskOfAdding(before, column, column.Name) is { } risk)
+            if (RiskOfAdding(before, after, column, column.Name) is { } risk)
             {
                 yield return risk;
             }
@@ -77,7 +77,7 @@ internal static class HiddenColumns
 
     /// <summary>How rows may differ from before a column's drop, in ways that no check here can rule out.</summary>
     /// <param name="name">What the warning calls the column.</param>
-    public static string? RiskOfAdding(TableDefinition table, Column column, string name)
+    public static string? RiskOfAdding(TableDefinition table, TableDefinition after, Column column, string name)
     {
         // A drop below state version 8 left no record, and a sum can lose a value, so it always gets the warning.
         if (column.Merge != ColumnRule.Sum && table.FindFormer(column.Name) is null)
@@ -90,13 +90,15 @@ internal static class HiddenColumns
             isShared
             && table.Conflicts == ConflictRule.Merge
             && column is { Nullable: true, ValueInOlderRows: not null }
+            && table.FindFormer(column.Name) is { NullsUpTo: null }
         )
         {
             return $"rows that were created by 'add' now show the default of {name}, even if they showed null "
                 + $"before it was dropped. To keep null, {Restore} without a default";
         }
 
-        if (column.Merge == ColumnRule.Sum && isShared)
+        // A table with recorded changes keeps such a number.
+        if (column.Merge == ColumnRule.Sum && isShared && after.Sharing.Changes is null)
         {
             return $"if {name} existed before and was not a sum, an old value with more than 1,000 digits is lost when "
                 + $"its row is next written. To keep the remaining ones, {Restore} with its former rule and a default";

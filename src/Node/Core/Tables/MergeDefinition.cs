@@ -63,11 +63,12 @@ internal static class MergeDefinition
 
     /// <summary>
     /// Checks the columns whose numbers are stored as sums from now on, because a number beyond the limits of a sum
-    /// would become 0. It adds to <paramref name="checks"/> what the existing rows must pass.
+    /// can't be added to, and the dropped columns that return with a default. It adds to <paramref name="checks"/> what
+    /// the existing rows must pass.
     /// </summary>
     /// <param name="before">The current definition; null for a new table.</param>
     /// <param name="protects">Whether the node runs with --protect-columns.</param>
-    public static ValidationError? CheckNewSums(
+    public static ValidationError? CheckColumns(
         TableDefinition? before,
         TableDefinition after,
         TableSize size,
@@ -100,6 +101,7 @@ internal static class MergeDefinition
             }
         }
 
+        checks.AddRange([.. ChecksOfNulls(before, after, checks)]);
         return null;
 
         static string NameOf(Column column) => column.Name;
@@ -109,6 +111,23 @@ internal static class MergeDefinition
                 ? []
                 : table.Columns.Where(static column => column.Merge == ColumnRule.Sum);
     }
+
+    private static IEnumerable<ColumnCheck> ChecksOfNulls(
+        TableDefinition? before,
+        TableDefinition after,
+        List<ColumnCheck> checks
+    ) =>
+        from former in before?.FormerColumns ?? []
+        where former.NullsUpTo > 0 && before!.Find(former.Name) is null
+        let column = after.Find(former.Name)
+        where column is { Nullable: true, ValueInOlderRows: not null }
+        where !checks.Exists(check => check.StartsEmpty && check.After.Name == former.Name)
+        let error = new ValidationError(
+            JsonPaths.Member("", former.Name),
+            "would show its default in rows that had null before it was dropped: add it without a default first, and "
+                + "then set the default"
+        )
+        select new ColumnCheck(column, column, error) { NullsUpTo = former.NullsUpTo!.Value };
 
     public static bool HasSums(TableDefinition definition) => RulesOf(definition).Values.Contains(ColumnRule.Sum);
 

@@ -61,7 +61,8 @@ internal static class StoredDefinition
         new(
             column.GetProperty("name").GetString()!,
             (ValueKinds)column.GetProperty("values").GetByte(),
-            column.GetProperty("omitted").GetBoolean()
+            column.GetProperty("omitted").GetBoolean(),
+            column.TryGetProperty("nullsUpTo", out var revision) ? revision.GetInt64() : null
         );
 
     private static Column ReadColumn(JsonElement column)

@@ -22,6 +22,13 @@ public sealed partial class MergedEdit
         // A value whose type does not fit the column's rule, such as null in a sum, is merged as a single value.
         switch (RuleOf(name).For(value))
         {
+            case ColumnRule.Sum
+                when KeepsOverLongNumbers
+                    && _unconvertedSums?.Contains(name) == true
+                    && !SumParts.IsWithinLimits(JsonIdentity.BytesOf(value)):
+                _columns[name] = _row.Columns[name];
+                SetPlainValue(name, value, read, isExplicit);
+                break;
             case ColumnRule.Sum:
                 SetSum(name, JsonIdentity.BytesOf(value), read);
                 break;

@@ -85,10 +85,13 @@ public sealed partial class MergedEdit
     public bool AssignsSums { get; init; }
 
     /// <summary>
-    /// Whether it always assigns a sum whose former number is too long to take a difference from. A shared table's log
-    /// entries must keep their effect, and count that number as 0.
+    /// Whether it always assigns a sum whose former number is too long to take a difference from. A shared table's
+    /// older log entries must keep their effect, and count that number as 0.
     /// </summary>
     public bool AssignsOverLongNumbers { get; init; }
+
+    /// <summary>Whether a put leaves such a number a plain value, until it writes one that a sum can have.</summary>
+    public bool KeepsOverLongNumbers { get; init; }
 
     /// <summary>
     /// Whether a put restarts this writer's part of a sum, because a site may have forgotten an earlier one: see

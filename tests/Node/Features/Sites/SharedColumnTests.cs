@@ -67,7 +67,6 @@ public sealed class SharedColumnTests
     }
 
     [Theory]
-    [InlineData(Defaulted, Defaulted, "now show the default of c,")]
     [InlineData(Text, Time, "old values of c that have not been replicated yet")]
     [InlineData(Number, NumberAsSum, "if c existed before and was not a sum, an old value with more than 1,000 digits")]
     public async Task Restored_column_warns_of_values_that_may_differ(string dropped, string restored, string warning)

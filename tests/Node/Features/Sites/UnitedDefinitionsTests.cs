@@ -1,3 +1,4 @@
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.SiteFailoverTests;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
@@ -9,6 +10,10 @@ public sealed class UnitedDefinitionsTests
 {
     private const string Two = """{"sites":["eu","us"],"columns":[{"name":"n","type":"number","default":0}]}""";
     private const string Three = """{"sites":["eu","us","ap"],"columns":[{"name":"n","type":"number","default":0}]}""";
+    private const string Merged = """
+        {"sites":["eu","us"],"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"},
+         {"name":"c","type":"number","nullable":true,"default":5}]}
+        """;
     private const string Text = """{"type":"string","nullable":true}""";
     private const string Number = """{"type":"number","nullable":true}""";
 
@@ -139,6 +144,24 @@ public sealed class UnitedDefinitionsTests
         Assert.Contains("was dropped", rejected.Text, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Only_the_owner_adds_columns_until_all_sites_are_upgraded()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        eu.Consensus.StateVersion = 9;
+        await ShareAsync(Two, eu, us);
+        Assert.Equal("table-conflict", (await us.SendAsync("POST", $"{Table}/ensure", Wanted("u"))).Code);
+        await EnsureAsync(eu, "e");
+        await HasColumnsAsync("n e", us);
+
+        eu.Consensus.StateVersion = EntryFormats.OfUnitedDefinitions;
+        await LinkAsync(eu, us);
+
+        await UntilAsync(async () => (await us.SendAsync("POST", $"{Table}/ensure", Wanted("u"))).Status == 200);
+        await HasColumnsAsync("n e u", eu, us);
+    }
+
     [Fact, Long]
     public async Task Older_site_that_joins_gets_united_columns_and_can_own_them()
     {
@@ -164,6 +187,68 @@ public sealed class UnitedDefinitionsTests
         Assert.Equal(9, ap.Consensus.StateVersion);
     }
 
+    [Fact]
+    public async Task Number_that_is_too_long_for_a_restored_sum_is_kept()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Merged, eu, us);
+        await SeparateAsync(eu, us);
+        var digits = new string('9', 1001);
+        await us.SetAsync("k", $$"""{"n":1,"c":{{digits}}}""");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+        await eu.WriteAsync("PUT", $"{Table}/columns/c", """{"type":"number","default":0,"merge":"sum"}""");
+        await LinkAsync(eu, us);
+        await eu.SeesAsync("k", $$"""{"n":1,"c":{{digits}}}""");
+
+        await AddAsync(eu, "n");
+
+        await us.SeesAsync("k", $$"""{"n":2,"c":{{digits}}}""");
+        await us.SetAsync("k", """{"n":2,"c":3}""");
+        await eu.SeesAsync("k", """{"n":2,"c":3}""");
+        await AddAsync(eu, "c");
+        await us.SeesAsync("k", """{"n":2,"c":4}""");
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Default_returns_only_if_it_replaces_no_null(bool isAtOwner)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Merged, eu, us);
+        await AddAsync(eu, "n");
+        await eu.SetAsync("replaced", """{"n":1}""");
+        await us.SeesAsync("replaced", """{"n":1,"c":5}""");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+        await eu.SetAsync("replaced", """{"n":3}""");
+        await us.SeesAsync("replaced", """{"n":3}""");
+        var site = isAtOwner ? eu : us;
+
+        var rejected = await site.SendAsync("PUT", $"{Table}?wait=60s", Merged);
+        await site.SetAsync("k", null);
+        await site.WriteAsync("PUT", Table, Merged);
+
+        Assert.Contains("had null before it was dropped", rejected.Text, StringComparison.Ordinal);
+        await eu.SeesAsync("replaced", """{"n":3,"c":5}""");
+    }
+
+    [Fact]
+    public async Task Null_stays_if_the_default_is_set_after_the_columns_return()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Merged, eu, us);
+        await AddAsync(eu, "n");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+
+        await eu.WriteAsync("PUT", Table, Merged.Replace(",\"default\":5", "", StringComparison.Ordinal));
+        await eu.WriteAsync("PUT", Table, Merged);
+
+        await eu.SetAsync("new", """{"n":1}""");
+        await us.SeesAsync("new", """{"n":1,"c":5}""");
+        await us.SeesAsync("k", """{"n":1,"c":null}""");
+    }
+
     private static Task<TestNode> StartStrictAsync(string name) =>
         StartAsync(name, static options => options with { StrictTakeover = true, ProtectColumns = true });
 
@@ -172,6 +257,9 @@ public sealed class UnitedDefinitionsTests
 
     private static Task EnsureAsync(TestNode site, string column) =>
         site.WriteAsync("POST", $"{Table}/ensure", Wanted(column));
+
+    private static Task AddAsync(TestNode site, string column) =>
+        site.WriteAsync("POST", "/v1/txn", $$"""{"then":[{"op":"add","table":"t","key":"k","column":"{{column}}"}]}""");
 
     /// <summary>Waits until each of two sites has a row of the other, whatever columns that shows.</summary>
     private static async Task ExchangeAsync(TestNode one, TestNode other)

@@ -112,7 +112,7 @@ internal sealed partial record LocalSite(
             ChangedDefaults = definition.IsFree ? [] : ChangedDefaults.After(before, definition),
             IsEnsured = known is { Definition.IsEnsured: true },
             FormerColumns = Writable.At(Consensus.StateVersion).EnsuredTables
-                ? FormerColumn.After(before, definition, named: null)
+                ? FormerColumn.After(before, definition, Store.Applied.Revision, named: null)
                 : [],
         };
         var put = new Operation.Put(
