@@ -59,7 +59,7 @@ internal static class WebJson
         ];
         foreach (var property in type.Properties.Where(static one => one is { Get: not null, Set: null }))
         {
-            var name = (property.AttributeProvider as MemberInfo)?.Name;
+            var name = (property.AttributeProvider as System.Reflection.MemberInfo)?.Name;
             var mayBeDerived = arguments is not [] && !arguments.Contains(name, StringComparer.OrdinalIgnoreCase);
             property.Set = ReadOnlyMembers.SetterOf(property, mayBeDerived);
         }

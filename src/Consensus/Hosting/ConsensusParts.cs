@@ -317,7 +317,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     /// Keeps a node without data from becoming an open member of a protected cluster. A node that has data may differ,
     /// because authentication is turned on and off node by node, and its directory records what it had.
     /// </summary>
-    private string? CheckExposure(
+    private static string? CheckExposure(
         ConsensusOptions options,
         NodeStorage storage,
         string peer,

@@ -86,7 +86,8 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
                 context,
                 $"  This replaces the failover to {earlier}, which remains the home of the rows that it took "
                     + "over until the failback.",
-                $"  {site} then again owns and writes the tables that {self} does not have, except for those rows."
+                $"  Below state version 10, {site} then again owns and writes the tables that {self} does not have, "
+                    + "except for those rows."
             );
         }
 

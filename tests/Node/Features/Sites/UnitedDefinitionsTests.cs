@@ -145,6 +145,22 @@ public sealed class UnitedDefinitionsTests
     }
 
     [Fact]
+    public async Task Only_the_owner_brings_a_dropped_column_back()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await EnsureAsync(eu, "gone");
+        await HasColumnsAsync("n gone", us);
+        await eu.WriteAsync("DELETE", $"{Table}/columns/gone");
+        await HasColumnsAsync("n", us);
+
+        var rejected = await us.SendAsync("PUT", $"{Table}/columns/gone", """{"type":"string","nullable":true}""");
+
+        Assert.Equal((409, true), (rejected.Status, rejected.Text.Contains("only eu", StringComparison.Ordinal)));
+    }
+
+    [Fact]
     public async Task Only_the_owner_adds_columns_until_all_sites_are_upgraded()
     {
         await using var eu = await StartAsync("eu");

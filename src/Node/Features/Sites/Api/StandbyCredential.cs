@@ -73,11 +73,12 @@ internal static class StandbyCredential
         return $"{hash}/{Revocations.KeyOf(name, json)}";
     }
 
-    /// <summary>An issuer is stored as it was sent, so the order of its fields and its escapes may differ.</summary>
+    /// <summary>An issuer is stored as it was sent, so its order and its escapes may differ.</summary>
     private static string Canonical(IEnumerable<JsonProperty> fields) =>
         string.Concat(
             fields
                 .Where(static field => field.Value.ValueKind != JsonValueKind.Null)
+                .Where(static field => field.Name is not ("limits" or "subjectLimits"))
                 .OrderBy(static field => field.Name, StringComparer.Ordinal)
                 .Select(static field => $"\"{JsonEncodedText.Encode(field.Name)}\":{Canonical(field.Value)},")
         );
@@ -86,7 +87,8 @@ internal static class StandbyCredential
         value.ValueKind switch
         {
             JsonValueKind.Object => $"{{{Canonical(value.EnumerateObject())}}}",
-            JsonValueKind.Array => $"[{string.Join(',', value.EnumerateArray().Select(Canonical))}]",
+            JsonValueKind.Array =>
+                $"[{string.Join(',', value.EnumerateArray().Select(Canonical).Order(StringComparer.Ordinal))}]",
             JsonValueKind.String => $"\"{JsonEncodedText.Encode(value.GetString()!)}\"",
             _ => value.GetRawText(),
         };

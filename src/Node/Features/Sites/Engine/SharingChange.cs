@@ -396,6 +396,11 @@ internal static class SharingChange
             {
                 return NotOwner(before.Sites[0], owner, unites);
             }
+            else if (RestoresColumn(before, after))
+            {
+                // Only the owner knows whether it dropped the column on purpose, and so must keep its values hidden.
+                return new ValidationError("columns", $"include a dropped one, which only {owner} can bring back");
+            }
         }
 
         var step = failovers.OfStandby(before.Sites[0], before) is { IsForced: true } ? StepPastLostOwner : 1;
@@ -417,6 +422,9 @@ internal static class SharingChange
         after = after with { Sharing = sharing };
         return null;
     }
+
+    private static bool RestoresColumn(TableDefinition before, TableDefinition after) =>
+        before.FormerColumns.Any(one => before.Find(one.Name) is null && after.Find(one.Name) is not null);
 
     private static ValidationError NotOwner(string first, string owner, bool unites) =>
         new(
