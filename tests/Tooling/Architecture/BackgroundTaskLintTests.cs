@@ -16,6 +16,7 @@ public sealed partial class BackgroundTaskLintTests
         "_lastSent",
         "_written",
         "_nextSurvey",
+        "_ended",
         // The log shares a probe among all who wait for it, and never fails it.
         "_probe",
     ];
