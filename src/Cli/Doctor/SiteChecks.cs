@@ -47,7 +47,7 @@ internal static class SiteChecks
             )
         );
         findings.AddRange(
-            sites.Warnings.Select(static warning => Warning(warning, "See 'Shared tables' in docs/known-issues.md"))
+            sites.Warnings.Select(static warning => Warning(warning, "See docs/replicate/known-issues.md"))
         );
         findings.AddRange(sites.Unshared.Select(OfEndedSharing));
         findings.AddRange(
