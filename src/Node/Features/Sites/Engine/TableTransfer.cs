@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.StateMachine.Idempotency;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Sites;

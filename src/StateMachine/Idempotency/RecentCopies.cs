@@ -1,6 +1,6 @@
 using System.Text.Json;
 
-namespace RaftCluster.StateMachine.Sites;
+namespace RaftCluster.StateMachine.Idempotency;
 
 /// <summary>
 /// The row <c>$copies</c> of <c>$sites</c>: when each table last got rows from another site's copy, which has no
