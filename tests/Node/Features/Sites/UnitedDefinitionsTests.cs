@@ -227,7 +227,7 @@ public sealed class UnitedDefinitionsTests
     }
 
     [Theory, InlineData(false), InlineData(true)]
-    public async Task Default_returns_only_if_it_replaces_no_null(bool isAtOwner)
+    public async Task Default_returns_only_if_it_replaces_no_null(bool isAfterFailover)
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
@@ -238,7 +238,11 @@ public sealed class UnitedDefinitionsTests
         await eu.WriteAsync("DELETE", $"{Table}/columns/c");
         await eu.SetAsync("replaced", """{"n":3}""");
         await us.SeesAsync("replaced", """{"n":3}""");
-        var site = isAtOwner ? eu : us;
+        var site = isAfterFailover ? us : eu;
+        if (isAfterFailover)
+        {
+            await RunAsync(us, "site failover eu --force --yes");
+        }
 
         var rejected = await site.SendAsync("PUT", $"{Table}?wait=60s", Merged);
         await site.SetAsync("k", null);
