@@ -1,3 +1,4 @@
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
@@ -71,6 +72,26 @@ public sealed class MergedTombstoneTests
 
         await us.SeesAsync("k", """{"n":3}""");
         Assert.Empty(await eu.ConflictsAsync());
+    }
+
+    [Fact]
+    public async Task Count_rests_nine_times_as_long_as_it_has_read()
+    {
+        await using var eu = await StartAsync("eu");
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"],"conflicts":"merge"}""");
+        await eu.SetAsync("large", $$"""{"text":"{{new string('x', 400_000)}}"}""");
+        await eu.SetAsync("k", "{}");
+        var count = new TombstoneCount(eu.Store);
+        count.Step();
+        await eu.SetAsync("k", null);
+
+        var steps = 0;
+        for (; count.Value == 0 && steps < 100; steps++)
+        {
+            count.Step();
+        }
+
+        Assert.Equal((4, 1), (steps, count.Value));
     }
 
     private static NodeOptions SweepOften(NodeOptions options) =>

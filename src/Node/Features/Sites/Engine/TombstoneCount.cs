@@ -11,15 +11,21 @@ internal sealed class TombstoneCount(IStateMachine store)
 {
     /// <summary>
     /// One step reads about this many bytes, and counts each record as at least <see cref="MinRecordBytes"/>. With a
-    /// step each second, a million short records take about eight minutes.
+    /// step each second, a pass over a million short records takes about eight minutes.
     /// </summary>
     private const int BytesPerStep = 1 << 20;
 
     private const int MinRecordBytes = 512;
 
+    /// <summary>After a pass, it skips this many steps for each that it took, so a busy leader rarely scans.</summary>
+    private const int RestFactor = 9;
+
     /// <summary>The keys that the running pass has yet to read; null between two passes.</summary>
     private KeyRange? _remaining;
     private long _counted;
+
+    /// <summary>The rest that is due, in bytes. Each skipped step takes off <see cref="BytesPerStep"/>.</summary>
+    private long _rest;
     private long _value = -1;
 
     /// <summary>The revision at which the last pass began. The next pass waits for a later one.</summary>
@@ -35,8 +41,9 @@ internal sealed class TombstoneCount(IStateMachine store)
         var revision = rows.Position.Revision;
         if (_remaining is null)
         {
-            if (revision == _startedAt)
+            if (_rest >= BytesPerStep || revision == _startedAt)
             {
+                _rest = Math.Max(0, _rest - BytesPerStep);
                 return;
             }
 
@@ -55,7 +62,9 @@ internal sealed class TombstoneCount(IStateMachine store)
             // A key that ends with its table's name holds the vector of the forgotten tombstones.
             var isOfRow = row.Key.Span.IndexOf((byte)0) < row.Key.Length - 1;
             _counted += isOfRow && SharedRecord.Read(row.Value).IsDeleted ? 1 : 0;
-            bytes += Math.Max(row.Value.Length, MinRecordBytes);
+            var length = Math.Max(row.Value.Length, MinRecordBytes);
+            bytes += length;
+            _rest += (long)RestFactor * length;
         }
 
         _remaining = null;
