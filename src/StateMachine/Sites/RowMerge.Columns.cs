@@ -43,7 +43,7 @@ internal readonly partial struct RowMerge
         }
 
         var merged = localRow.Merge(remoteRow);
-        return RowVersions.Of(MayLackMergedTombstone ? WithoutDeletedAmounts(merged, localRow, ref expiries) : merged);
+        return RowVersions.Of(shared.ErasesLate ? WithoutDeletedAmounts(merged, localRow, ref expiries) : merged);
     }
 
     /// <summary>

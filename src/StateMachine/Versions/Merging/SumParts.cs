@@ -133,6 +133,10 @@ public static class SumParts
             : new Sum(sum.Parts.Remove(stamp.Origin).SetItem(CancellationKeyOf(stamp.Origin), (version, "0")));
     }
 
+    /// <summary>Whether a writer's part includes a write, cancelled or not.</summary>
+    internal static bool Has(this Sum sum, in Stamp write) =>
+        sum.Parts.TryGetValue(write.Origin, out var part) && part.Number >= write.Number;
+
     /// <summary>Whether a writer's part is as a write left it, and is not cancelled.</summary>
     internal static bool Counts(this Sum sum, in Stamp write) =>
         sum.Parts.GetValueOrDefault(write.Origin).Number == write.Number

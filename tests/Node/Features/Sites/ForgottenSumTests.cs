@@ -119,6 +119,76 @@ public sealed class ForgottenSumTests : IDisposable
         Assert.All(_sites, site => Assert.Equal((sum ?? 0) + 30, SumAt(site, "k")));
     }
 
+    /// <summary>
+    /// Site 1 creates the counter again, and no other site has forgotten it. Each digit is a step after the restore:
+    /// 0 and 2 are that site hearing site 1, 1 is site 1 hearing site 0, and + is site 1 adding 1.
+    /// </summary>
+    [Theory]
+    [InlineData("+0", false)]
+    [InlineData("+02", true)]
+    [InlineData("+1+2", false)]
+    [InlineData("+1+2", true)]
+    [InlineData("1+0", false)]
+    [InlineData("0+0+2", false)]
+    public void Old_subtotal_does_not_count_in_a_counter_created_again(string steps, bool endsOrigin)
+    {
+        Add(_sites[2], "k", 500);
+        Meet(_sites);
+        _sites[1].Save();
+        if (endsOrigin)
+        {
+            _sites[2].Save();
+            _sites[2].Restore();
+        }
+
+        RemoveAndForget("k", _sites[1]);
+        Add(_sites[1], "k", 10);
+        Meet(_sites);
+        _sites[1].Restore();
+
+        foreach (var step in steps)
+        {
+            Action act = step switch
+            {
+                '+' => () => Add(_sites[1], "k", 1),
+                '1' => () => _sites[1].Hear(_sites[0]),
+                _ => () => _sites[step - '0'].Hear(_sites[1]),
+            };
+            act();
+        }
+
+        Meet(_sites);
+        Assert.All(_sites, site => Assert.Equal(10 + steps.Count(static step => step == '+'), SumAt(site, "k")));
+    }
+
+    /// <summary>Whichever sites have forgotten a counter, and in whatever order they then hear each other.</summary>
+    [Fact, Long]
+    public void Restored_site_brings_nothing_old_into_a_new_counter() =>
+        Gen.Int.Seeded().Sample(seed => RestoreAfterNewCounter(new Random(seed)), iter: 60, threads: 1);
+
+    [Fact]
+    public void Cancelling_an_old_subtotal_keeps_a_number_too_long_for_a_sum()
+    {
+        var digits = new string('9', 1001);
+        Add(_sites[2], "k", 100);
+        Meet(_sites);
+        _sites[1].Save();
+        RemoveAndForget("k", _sites);
+        _sites[0].Set("k", $$"""{"c":{{digits}},"n":1}""");
+        _sites[1].Restore();
+        Add(_sites[1], "k", 1);
+        var withSum = Columns.Replace(
+            "]",
+            """,{"name":"c","type":"number","nullable":false,"merge":"sum"}]""",
+            StringComparison.Ordinal
+        );
+        Array.ForEach(_sites, site => site.Define(withSum));
+
+        Meet(_sites);
+
+        Assert.All(_sites, site => Assert.Equal($$"""{"c":{{digits}},"n":2}""", site.Leased("k")?.Value));
+    }
+
     [Fact]
     public void Counter_whose_old_subtotal_is_cancelled_keeps_its_deadline()
     {
@@ -260,6 +330,35 @@ public sealed class ForgottenSumTests : IDisposable
 
         Array.ForEach(_sites, static site => site.Sweep());
         Assert.All(_sites, site => Assert.Null(site.Record(key)));
+    }
+
+    private void RestoreAfterNewCounter(Random random)
+    {
+        var (key, expires) = ($"{_now}", random.Next(2) == 0);
+        Array.ForEach(_sites, site => Add(site, key, 500, expires));
+        Meet(_sites);
+        _sites[1].Save();
+        RemoveAndForget(key, [.. _sites.Where(_ => random.Next(2) == 0)]);
+        Add(_sites[random.Next(3)], key, 1);
+        Meet(_sites);
+        _sites[1].Restore();
+        var owed = 1;
+        for (var step = 0; step < 10; step++)
+        {
+            var at = step == 0 ? 1 : random.Next(3);
+            if (step == 0 || random.Next(3) == 0)
+            {
+                Add(_sites[at], key, 1);
+                owed++;
+            }
+            else
+            {
+                _sites[at].Hear(_sites[(at + 1 + random.Next(2)) % 3]);
+            }
+        }
+
+        Meet(_sites);
+        Assert.All(_sites, site => Assert.Equal(owed, SumAt(site, key)));
     }
 
     private void Compare(Random random, ModelSite[] keepers)

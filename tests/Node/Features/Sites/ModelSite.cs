@@ -24,6 +24,8 @@ internal sealed class ModelSite : IDisposable
     private readonly Definitions _definitions = new();
     private readonly Func<long> _clock;
     private readonly byte _format;
+    private readonly string _rule;
+    private readonly ulong _base;
     private readonly List<byte[]> _log = [];
     private Link[] _links = [new(), new(), new()];
     private (int Entries, Link[] Links) _backup;
@@ -62,10 +64,8 @@ internal sealed class ModelSite : IDisposable
         }
 
         beforeSharing?.Invoke(this);
-        var sharing = $$"""{"edition":1,"since":0,"base":"{{Id + 0xb000:x16}}"}""";
-        var rules = $"\"conflicts\":\"{rule}\"" + (columns is null ? "" : $",\"columns\":{columns}");
-        var table = $$"""{"key":"given","sites":["s0","s1","s2"],{{rules}},"sharing":{{sharing}}}""";
-        Do(new Operation.Put(SystemTables.Tables, Bytes(Shared), Bytes(table), "application/json", default));
+        (_rule, _base) = (rule, Id + 0xb000);
+        Define(columns);
         Save();
     }
 
@@ -85,6 +85,15 @@ internal sealed class ModelSite : IDisposable
     public int MissedBases { get; private set; }
 
     private OwnSite Own => new($"s{Number}", Id, Format: _format) { MergeRulesVersion = _format };
+
+    /// <summary>Stores the table's definition, at this site only.</summary>
+    public void Define(string? columns)
+    {
+        var sharing = $$"""{"edition":1,"since":0,"base":"{{_base:x16}}"}""";
+        var rules = $"\"conflicts\":\"{_rule}\"" + (columns is null ? "" : $",\"columns\":{columns}");
+        var table = $$"""{"key":"given","sites":["s0","s1","s2"],{{rules}},"sharing":{{sharing}}}""";
+        Do(new Operation.Put(SystemTables.Tables, Bytes(Shared), Bytes(table), "application/json", default));
+    }
 
     /// <summary>Writes a row; null removes it.</summary>
     public void Set(string key, string? value) =>
