@@ -216,9 +216,9 @@ internal sealed class TableEnsure(WantedTable wanted, bool isDryRun, ReadOnlyMem
 
             // Two valid definitions can have an invalid union, such as one with too many columns.
             using var json = JsonDocument.Parse(DefinitionWriter.ForCaller(union.Definition), StrictJson.Options);
-            return RequestedDefinition.Read(TableName, json.RootElement, union.Definition, out requested) is { } error
-                ? TableConflict(error)
-                : null;
+            var error = RequestedDefinition.Read(TableName, json.RootElement, union.Definition, out requested);
+            requested = requested with { IsEnsure = true };
+            return error is null ? null : TableConflict(error);
         }
     }
 }

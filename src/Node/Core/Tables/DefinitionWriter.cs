@@ -85,7 +85,7 @@ internal static class DefinitionWriter
         }
     }
 
-    private static void Write(Utf8JsonWriter json, IEnumerable<FormerColumn> columns)
+    public static void Write(Utf8JsonWriter json, IEnumerable<FormerColumn> columns)
     {
         json.WriteStartArray(StoredDefinition.Former);
         foreach (var column in columns)

@@ -47,10 +47,27 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
         var stillHidden =
             from former in before.FormerColumns
             where !(former.Name == named && StartsEmpty(before, named, erases))
-            where (former.Values & (after.Find(former.Name)?.Hidden ?? ValueKinds.All)) != ValueKinds.None
+            where former.IsHiddenIn(after)
             select former;
         return [.. lost.Concat(stillHidden).DistinctBy(static former => former.Name).Take(TableDefinition.MaxColumns)];
     }
+
+    /// <summary>A table's former columns, together with those of another site whose rows it has.</summary>
+    public static ImmutableArray<FormerColumn> Unite(TableDefinition table, IEnumerable<FormerColumn> others) =>
+        [
+            .. table
+                .FormerColumns.Concat(others.Where(other => !table.IsFree && other.IsHiddenIn(table)))
+                .GroupBy(static former => former.Name)
+                .Select(static same =>
+                    same.Aggregate(static (all, one) => all with { Values = all.Values | one.Values })
+                )
+                .Take(TableDefinition.MaxColumns),
+        ];
+
+    /// <summary>Whether a change of the table may show values of this column that were hidden.</summary>
+    public bool IsRevealed(TableDefinition before, TableDefinition after) =>
+        after.Find(Name) is { } column
+        && (before.Find(Name) is not { } old || (Values & old.Hidden & column.Shown) != ValueKinds.None);
 
     /// <summary>
     /// Whether adding a single column erases the values under its name. It also does without a record, as it did in the
@@ -63,6 +80,9 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
     public static bool Returns(TableDefinition before, Column column) =>
         before.FindFormer(column.Name) is { IsOmitted: true } former
         && (former.Values & (before.Find(column.Name)?.Hidden ?? ValueKinds.All) & column.Shown) != ValueKinds.None;
+
+    private bool IsHiddenIn(TableDefinition table) =>
+        (Values & (table.Find(Name)?.Hidden ?? ValueKinds.All)) != ValueKinds.None;
 
     /// <summary>
     /// Whether <c>add</c> may have created rows that lack a column with a default, and so show null in it. It creates

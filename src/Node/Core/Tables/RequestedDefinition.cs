@@ -25,6 +25,9 @@ internal sealed record RequestedDefinition(
     /// <summary>Whether the request has <c>conflicts</c>.</summary>
     public bool HasRule { get; init; }
 
+    /// <summary>Whether it is the union of an existing table's definition and the one that an ensure wants.</summary>
+    public bool IsEnsure { get; init; }
+
     /// <summary>
     /// Reads a request that adds, changes or drops one column. It edits the JSON of the stored definition, and then
     /// validates that as if the caller had sent all of it.

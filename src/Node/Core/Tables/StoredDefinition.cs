@@ -44,9 +44,7 @@ internal static class StoredDefinition
             ChangedDefaults = root.TryGetProperty(Changed, out var changed)
                 ? [.. changed.EnumerateArray().Select(ReadColumn)]
                 : [],
-            FormerColumns = root.TryGetProperty(Former, out var former)
-                ? [.. former.EnumerateArray().Select(ReadFormer)]
-                : [],
+            FormerColumns = ReadFormerColumns(root),
             IsEnsured = root.TryGetProperty(Ensured, out _),
         };
     }
@@ -56,6 +54,9 @@ internal static class StoredDefinition
         using var document = JsonDocument.Parse(stored, StrictJson.Options);
         return ReadColumn(document.RootElement);
     }
+
+    public static ImmutableArray<FormerColumn> ReadFormerColumns(JsonElement definition) =>
+        definition.TryGetProperty(Former, out var former) ? [.. former.EnumerateArray().Select(ReadFormer)] : [];
 
     private static FormerColumn ReadFormer(JsonElement column) =>
         new(

@@ -50,6 +50,27 @@ public sealed class SharedIndexTests
     }
 
     [Fact]
+    public async Task Index_is_rebuilt_when_another_sites_default_wins()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"columns":[],"sites":["eu","us"]}""", eu, us);
+        await eu.SetAsync("old", "{}");
+        await us.SeesAsync("old", "{}");
+        await PartAsync(eu, us);
+        await eu.WriteAsync("PUT", $"{Table}/columns/s", """{"type":"string","default":"a"}""");
+        await us.WriteAsync("PUT", $"{Table}/columns/s", """{"type":"string","default":"z"}""");
+        await us.IndexAsync("s", unique: false, "s");
+        await eu.SetAsync("new", """{"s":"m"}""");
+
+        await LinkAsync(eu, us);
+
+        await us.SeesAsync("new", """{"s":"m"}""");
+        Assert.Equal("old new", await us.KeysAsync("index=s"));
+        await us.AssertVerifiedAsync("s");
+    }
+
+    [Fact]
     public async Task Index_goes_on_when_another_site_makes_its_column_nullable()
     {
         await using var eu = await StartAsync("eu");

@@ -160,6 +160,77 @@ public sealed class UnitedDefinitionsTests
         Assert.Equal((409, true), (rejected.Status, rejected.Text.Contains("only eu", StringComparison.Ordinal)));
     }
 
+    [Theory]
+    [InlineData("POST", "/ensure", """{"columns":[{"name":"gone","type":"string","nullable":true}]}""", false)]
+    [InlineData("POST", "/ensure", """{"columns":[{"name":"other","type":"any","nullable":true}]}""", false)]
+    [InlineData("PUT", "/columns/other", """{"type":"any","nullable":true}""", false)]
+    [InlineData("POST", "/ensure", """{"columns":[{"name":"gone","type":"string","nullable":true}]}""", true)]
+    public async Task Values_dropped_before_the_sharing_stay_hidden(
+        string verb,
+        string path,
+        string body,
+        bool hasTable
+    )
+    {
+        const string Columns = """ "columns":[{"name":"other","type":"number","nullable":true}]""";
+        const string Shared = $$"""{"sites":["eu","us"],{{Columns}}}""";
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await EnsureAsync(eu, "gone");
+        await EnsureAsync(eu, "other");
+        await eu.SetAsync("k", """{"gone":"secret","other":"secret"}""");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/gone");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/other");
+        await eu.WriteAsync("PUT", Table, $"{{{Columns}}}");
+        if (hasTable)
+        {
+            await us.WriteAsync("PUT", Table, Shared);
+        }
+
+        await ShareAsync(Shared, eu, us);
+
+        var rejected = await us.SendAsync(verb, Table + path, body);
+
+        Assert.Equal((409, true), (rejected.Status, rejected.Text.Contains("only eu", StringComparison.Ordinal)));
+        await us.SeesAsync("k", """{"other":null}""");
+    }
+
+    [Fact]
+    public async Task Old_definition_at_another_site_leaves_a_lowered_quota()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"],"maxRows":10}""", eu, us);
+
+        var rejected = await us.SendAsync("PUT", Table, """{"sites":["eu","us"],"maxRows":100}""");
+        await us.WriteAsync("POST", $"{Table}/ensure", """{"maxRows":50}""");
+
+        Assert.Equal("table-conflict", rejected.Code);
+        await eu.WhenResponseAsync(
+            "ensure has raised the quota",
+            Table,
+            static table => table.Json.GetProperty("maxRows").GetInt32() == 50
+        );
+    }
+
+    [Fact]
+    public async Task Forwarded_write_can_use_a_column_that_was_just_added()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"],"columns":[],"conflicts":"home","home":{"":"eu"}}""", eu, us);
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(eu));
+        await SaysAsync(eu, us, "rejects the request");
+        await EnsureAsync(us, "city");
+
+        var early = await us.SendAsync("PUT", $"{Table}/rows/k?wait=1s", """{"city":"Oslo"}""");
+        await LinkAsync(eu, us);
+        await us.SetAsync("k", """{"city":"Oslo"}""");
+
+        Assert.Equal((503, true), (early.Status, early.Json.GetProperty("retryable").GetBoolean()));
+        Assert.Equal(400, (await us.SendAsync("PUT", $"{Table}/rows/k", """{"town":"Oslo"}""")).Status);
+    }
+
     [Fact]
     public async Task Only_the_owner_adds_columns_until_all_sites_are_upgraded()
     {

@@ -258,7 +258,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         if (rejection is null)
         {
             var rowBefore = FindRow(_route.Key);
-            var reply = await channel.SendAsync(site, when, deadline, lease);
+            var reply = await SendAsync(site, when, lease, deadline);
             await WithdrawIfAsync(reply.IsDeclined, keys);
             await RespondFromReplyAsync(site, reply, rowBefore, deadline);
         }
@@ -274,6 +274,50 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             await WithdrawIfAsync(rejection.Retryable, keys);
             await request.RejectAsync(rejection);
         }
+    }
+
+    /// <summary>
+    /// A home that lacks a change of the table, such as a new column, may take a valid write for invalid. The write is
+    /// then sent again once that change has arrived there.
+    /// </summary>
+    private async ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, long lease, Deadline deadline)
+    {
+        var wasBehind = LacksChangeOfTable(site);
+        var reply = await channel.SendAsync(site, when, deadline, lease);
+        if (!wasBehind || reply is not { IsInvalid: true, IsReplayed: false })
+        {
+            return reply;
+        }
+
+        using var limit = Deadline.Start(
+            deadline.Remaining / 2 < _linkWait ? deadline.Remaining / 2 : _linkWait,
+            request.Node.Time
+        );
+        while (LacksChangeOfTable(site))
+        {
+            if (limit.IsExpired)
+            {
+                return new HomeReply(HomeOutcome.Unsent, "which has not received the table's latest change yet");
+            }
+
+            await Task.Delay(_pollInterval, request.Node.Time, request.Aborted);
+        }
+
+        return await channel.SendAsync(site, when, deadline, lease);
+    }
+
+    private bool LacksChangeOfTable(SiteRow site)
+    {
+        using var rows = request.ReadRows();
+        return PageFeatures.Of(site.Format).UnitedDefinitions
+            && request.Node.Definitions.Find(rows, _route.Table, rows.Position.Revision)
+                is { Definition: { Sharing.Changes: not null } definition }
+            && request
+                .Node.Get<SiteService>()
+                .LinkOf(site.Name)
+                ?.AdvertisedTables.FirstOrDefault(table => table.Name == _route.Table)
+                is { } advertised
+            && DefinitionChanges.AreMissing(definition, advertised.Changes);
     }
 
     /// <summary>

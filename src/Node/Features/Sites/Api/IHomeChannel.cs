@@ -93,6 +93,9 @@ internal record HomeReply(HomeOutcome Outcome, string Why)
     /// <summary>Whether this attempt has certainly had no effect there, and a later one may succeed.</summary>
     public bool IsDeclined { get; init; } = Outcome == HomeOutcome.Unsent;
 
+    /// <summary>Whether the site has rejected the request as invalid, as for a column that it does not know.</summary>
+    public bool IsInvalid { get; init; }
+
     /// <summary>Whether the site knew the request from an earlier attempt.</summary>
     public bool IsReplayed { get; init; }
 }

@@ -53,7 +53,7 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
     {
         var before = existing?.Definition;
         definition = specified.HasRule ? definition : SharingChange.ResumeRule(rows, before, definition);
-        if (SharingChange.ValidateAndApply(rows, existing, isForced, ref definition) is { } error)
+        if (SharingChange.ValidateAndApply(rows, existing, isForced, specified.IsEnsure, ref definition) is { } error)
         {
             return error;
         }

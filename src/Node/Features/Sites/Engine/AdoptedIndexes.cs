@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
@@ -5,7 +6,7 @@ using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.Node.Features.Sites;
 
-/// <summary>Adapts this site's indexes when another site drops their columns, or makes them nullable.</summary>
+/// <summary>Adapts this site's indexes when another site drops or changes their columns.</summary>
 internal static class AdoptedIndexes
 {
     /// <summary>The operations that follow the new definition.</summary>
@@ -22,6 +23,31 @@ internal static class AdoptedIndexes
             where index.Columns.Any(column => after.Find(column.Name) is null)
             select new Operation.DefineIndex(known.Name, index.Name, Columns: [], IsUnique: false);
         return [.. drops, .. Widen(rows, known, after, stop)];
+    }
+
+    /// <summary>
+    /// The operations that build the indexes again whose columns get another value for older rows. That happens when
+    /// two sites have added a column with different defaults.
+    /// </summary>
+    public static List<Operation> FindOutdated(LocalSite local, Table? known, TableDefinition after)
+    {
+        if (known is null || after.Sharing.Changes is null)
+        {
+            return [];
+        }
+
+        using var rows = local.Store.Read();
+        return
+        [
+            .. from index in TableIndex.Of(rows, known.Name, rows.Position.Revision)
+            let names = index.Columns.Select(static column => column.Name).ToImmutableArray()
+            where index.State != IndexState.Failed && names.Any(ShowsOtherValue)
+            where IndexRules.FindColumns(DefinitionWriter.Stored(after), names, out _) is null
+            select new Operation.DefineIndex(known.Name, index.Name, names, IsUnique: false),
+        ];
+
+        bool ShowsOtherValue(string name) =>
+            !(known.Definition.Find(name)?.ValueInOlderRows).AsSpan().SequenceEqual(after.Find(name)?.ValueInOlderRows);
     }
 
     /// <summary>

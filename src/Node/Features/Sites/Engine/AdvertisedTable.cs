@@ -23,12 +23,38 @@ internal sealed record AdvertisedTable(
 )
 {
     private static readonly ConditionalWeakTable<TableDefinition, string> _texts = [];
+    private static readonly ConditionalWeakTable<TableDefinition, string> _formerTexts = [];
 
     /// <summary>The text of its <see cref="TableLineage"/>; null when it has none.</summary>
     public string? Lineage { get; init; }
 
     /// <summary>The text of its <see cref="DefinitionChanges"/>; null for none. Older releases ignore it.</summary>
     public string? Changes { get; init; }
+
+    /// <summary>The result of <see cref="FormerTextOf"/>. Older releases ignore it.</summary>
+    public string? Former { get; init; }
+
+    /// <summary>
+    /// Returns the former columns as JSON; null for none. The rows that another site copies may have their values.
+    /// </summary>
+    public static string? FormerTextOf(TableDefinition definition) =>
+        definition.FormerColumns.IsEmpty
+            ? null
+            : _formerTexts.GetValue(
+                definition,
+                static source =>
+                    Encoding.UTF8.GetString(
+                        JsonText.Write(json =>
+                        {
+                            json.WriteStartObject();
+                            DefinitionWriter.Write(
+                                json,
+                                source.FormerColumns.Select(static one => one with { NullsUpTo = null })
+                            );
+                            json.WriteEndObject();
+                        })
+                    )
+            );
 
     /// <summary>
     /// Returns a definition as the text that is sent to other sites. Every page needs all definitions, so texts are

@@ -39,9 +39,10 @@ internal sealed partial class DefinitionChanges
         && (column.Nullable || !earlier.Nullable);
 
     /// <summary>Whether a change is one that ensure could make, and so takes nothing from any client.</summary>
-    public static bool OnlyWidens(TableDefinition before, TableDefinition after) =>
-        (after.MaxRows == before.MaxRows || after.MaxRows > before.MaxRows)
-        && (after.MaxBytes == before.MaxBytes || after.MaxBytes > before.MaxBytes)
+    /// <param name="mayRaiseQuotas">False for a PUT, whose definition may be older than a lowered quota.</param>
+    public static bool OnlyWidens(TableDefinition before, TableDefinition after, bool mayRaiseQuotas) =>
+        (after.MaxRows == before.MaxRows || (mayRaiseQuotas && after.MaxRows > before.MaxRows))
+        && (after.MaxBytes == before.MaxBytes || (mayRaiseQuotas && after.MaxBytes > before.MaxBytes))
         && ColumnsOf(before)
             .All(old =>
                 after.Find(old.Name) is { } column

@@ -55,6 +55,10 @@ internal sealed partial class DefinitionChanges
     /// <summary>The union with the changes that another site has.</summary>
     public DefinitionChanges With(DefinitionChanges other) => new(All.Concat(other.All));
 
+    /// <summary>Whether another site's changes, as text, lack one that a definition has.</summary>
+    public static bool AreMissing(TableDefinition table, string? others) =>
+        table.Sharing.Changes != others && Of(table).With(Parse(others)).ToText() != others;
+
     /// <summary>The JSON that is stored and sent; null without changes. Equal changes give equal texts.</summary>
     public string? ToText() =>
         _changes.Count == 0

@@ -179,6 +179,8 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
                 localTable = await local.DefineAsync(advertised.Name, localTable, newDefinition, stop);
             }
 
+            localTable = await _unions.AdoptFormerColumnsAsync(self, head, localTable, remote, stop);
+
             // A client may just have dropped the table, or removed that site from it.
             if (localTable?.Definition.Sites.Contains(site.Name) != true)
             {

@@ -107,6 +107,7 @@ internal sealed partial record LocalSite(
     {
         // This site can't tell how the owner has lost a column, so it never takes one for dropped.
         var before = WithMissedColumns(known?.Definition ?? definition, definition);
+        before = before with { FormerColumns = FormerColumn.Unite(before, definition.FormerColumns) };
         definition = definition with
         {
             ChangedDefaults = definition.IsFree ? [] : ChangedDefaults.After(before, definition),
@@ -126,7 +127,15 @@ internal sealed partial record LocalSite(
         var unchanged = new TableRequirement(table, known?.Revision ?? 0);
         var ofIndexes = AdoptedIndexes.Adapt(this, known, definition, stop);
         var define = new Transaction(Requires: [unchanged], If: [], Then: [put, .. ofIndexes], Else: []);
+        var rebuilds = AdoptedIndexes.FindOutdated(this, known, definition);
         _ = await ProposeAsync(define, SitesDefinition.EntryFormatOf(definition), stop);
+
+        // An index takes its id from its transaction's revision, so each needs its own.
+        foreach (var rebuild in rebuilds)
+        {
+            _ = await ProposeAsync(Transaction.Of([rebuild]), EntryFormats.OfIndexes, stop);
+        }
+
         return FindTable(table);
     }
 

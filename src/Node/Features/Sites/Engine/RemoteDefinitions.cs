@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
@@ -11,7 +12,9 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 internal sealed class RemoteDefinitions
 {
-    private readonly Dictionary<string, (string Text, TableDefinition Definition)> _cache = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, ((string, string?) Texts, TableDefinition Definition)> _cache = new(
+        StringComparer.Ordinal
+    );
 
     /// <summary>
     /// How many tables have a cached definition. The caller clears the cache when that is more than a page advertises,
@@ -25,7 +28,8 @@ internal sealed class RemoteDefinitions
     /// <exception cref="LinkException">It is invalid, or needs a later release.</exception>
     public TableDefinition Parse(AdvertisedTable advertised, string localSite, string remoteSite)
     {
-        if (_cache.TryGetValue(advertised.Name, out var cached) && cached.Text == advertised.Definition)
+        var texts = (advertised.Definition, advertised.Former);
+        if (_cache.TryGetValue(advertised.Name, out var cached) && cached.Texts == texts)
         {
             return cached.Definition;
         }
@@ -52,7 +56,8 @@ internal sealed class RemoteDefinitions
             );
         }
 
-        _cache[advertised.Name] = (advertised.Definition, definition);
+        definition = definition with { FormerColumns = ReadFormer(advertised.Former) };
+        _cache[advertised.Name] = (texts, definition);
         return definition;
     }
 
@@ -80,5 +85,20 @@ internal sealed class RemoteDefinitions
 
         var namesBothSites = definition.Sites.Contains(localSite) && definition.Sites.Contains(remoteSite);
         return namesBothSites ? null : new ValidationError("sites", "does not name both sites");
+    }
+
+    private static ImmutableArray<FormerColumn> ReadFormer(string? text)
+    {
+        try
+        {
+            var columns = StoredDefinition.ReadFormerColumns(JsonElement.Parse(text ?? "{}"));
+            return columns.Any(static column => string.IsNullOrEmpty(column.Name))
+                ? throw new FormatException("a former column has no name")
+                : columns;
+        }
+        catch (Exception fault) when (fault is JsonException or KeyNotFoundException or InvalidOperationException)
+        {
+            throw new FormatException("the former columns of a definition are malformed", fault);
+        }
     }
 }

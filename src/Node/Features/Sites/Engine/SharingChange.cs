@@ -197,12 +197,14 @@ internal static class SharingChange
     /// <summary>Validates a change of the definition, and fills in its sharing state.</summary>
     /// <param name="currentTable">The current table; null for a new one.</param>
     /// <param name="isForced">Whether an operator overrides the checks, as when another site is lost.</param>
+    /// <param name="isEnsure">Whether the request ensures the table.</param>
     /// <param name="after">The requested definition, and afterwards the one to store.</param>
     /// <returns>The validation error; null if it is valid.</returns>
     public static ValidationError? ValidateAndApply(
         IRowReader rows,
         Table? currentTable,
         bool isForced,
+        bool isEnsure,
         ref TableDefinition after
     )
     {
@@ -246,7 +248,7 @@ internal static class SharingChange
 
         after = after with { Homes = homes };
         return before is { Sites.IsEmpty: false }
-            ? ContinueSharing(rows, before, failovers, isForced, ref after)
+            ? ContinueSharing(rows, before, failovers, isForced, isEnsure, ref after)
             : StartSharing(rows, currentTable, self, ref after);
     }
 
@@ -371,6 +373,7 @@ internal static class SharingChange
         TableDefinition before,
         KnownFailovers failovers,
         bool isForced,
+        bool isEnsure,
         ref TableDefinition after
     )
     {
@@ -392,14 +395,17 @@ internal static class SharingChange
                     Sites = [self.Name, .. after.Sites.Remove(self.Name)],
                 };
             }
-            else if (!(unites && hasSameSites && DefinitionChanges.OnlyWidens(before, after)))
+            else if (!(unites && hasSameSites && DefinitionChanges.OnlyWidens(before, after, mayRaiseQuotas: isEnsure)))
             {
                 return NotOwner(before.Sites[0], owner, unites);
             }
-            else if (RestoresColumn(before, after))
+            else if (RevealsFormerColumn(before, after))
             {
                 // Only the owner knows whether it dropped the column on purpose, and so must keep its values hidden.
-                return new ValidationError("columns", $"include a dropped one, which only {owner} can bring back");
+                return new ValidationError(
+                    "columns",
+                    $"would show the values of a dropped one, which only {owner} can bring back"
+                );
             }
         }
 
@@ -423,8 +429,8 @@ internal static class SharingChange
         return null;
     }
 
-    private static bool RestoresColumn(TableDefinition before, TableDefinition after) =>
-        before.FormerColumns.Any(one => before.Find(one.Name) is null && after.Find(one.Name) is not null);
+    private static bool RevealsFormerColumn(TableDefinition before, TableDefinition after) =>
+        before.FormerColumns.Any(former => former.IsRevealed(before, after));
 
     private static ValidationError NotOwner(string first, string owner, bool unites) =>
         new(
@@ -432,7 +438,7 @@ internal static class SharingChange
             owner == first
                 ? $"names {first} first, so that site owns the table's definition: change it there, and the others "
                     + $"follow. If that site is lost, run 'raftctl site failover {first} --force' first. Other sites "
-                    + "can only add and widen columns and raise quotas"
+                    + "can only add and widen columns, and raise quotas with ensure"
                     + (unites ? "" : ", once all have state version 10")
                 : $"names {first} first, which has failed over: change the table at {owner}"
         );

@@ -210,6 +210,7 @@ internal sealed partial class SitePageBuilder
             {
                 Lineage = lineageOf(table.Name),
                 Changes = table.Definition.Sharing.Changes,
+                Former = AdvertisedTable.FormerTextOf(table.Definition),
             }),
         ];
 

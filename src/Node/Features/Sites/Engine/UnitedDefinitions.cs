@@ -103,6 +103,35 @@ internal sealed class UnitedDefinitions(LocalSite local)
         return chosen with { Sharing = chosen.Sharing with { Changes = completed.ToText() } };
     }
 
+    /// <summary>
+    /// Stores the other site's former columns, so that this site, which can add and widen columns, does not show their
+    /// values. The table's first site keeps its own, because it knows which values it has erased.
+    /// </summary>
+    /// <returns>The table afterwards.</returns>
+    public async ValueTask<Table?> AdoptFormerColumnsAsync(
+        OwnSite self,
+        PageHead head,
+        Table? table,
+        TableDefinition remote,
+        CancellationToken stop
+    )
+    {
+        if (
+            remote.FormerColumns.IsEmpty
+            || table is not { Definition: { Sites: [var first, ..] } here }
+            || first == self.Name
+            || !BothUnite(self, head)
+        )
+        {
+            return table;
+        }
+
+        var former = FormerColumn.Unite(here, remote.FormerColumns);
+        return former.SequenceEqual(here.FormerColumns)
+            ? table
+            : await local.DefineAsync(table.Name, table, here with { FormerColumns = former }, stop);
+    }
+
     private static bool BothUnite(OwnSite self, PageHead head) =>
         PageFeatures.Of(Math.Min(self.Format, head.Site.Format)).UnitedDefinitions;
 

@@ -64,6 +64,7 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
                 ? Numbers.Read(lease.First(), min: 1, max: long.MaxValue) ?? 0
                 : 0,
             IsReplayed = response.Headers.Contains(HeaderNames.Replayed),
+            IsInvalid = response.StatusCode == HttpStatusCode.BadRequest,
             IsDeclined =
                 response.StatusCode >= HttpStatusCode.TooManyRequests
                 && Parse(body)?["outcome"]?.ToString() == "not-applied",
