@@ -98,6 +98,7 @@ public sealed class LateDataTests
     [Fact]
     public async Task Body_that_ends_before_its_length_is_no_internal_error()
     {
+        using var tasks = new TestTasks();
         await using var node = await TestNode.LeaderAsync();
         var bodies = node.Services.Budgets.Bodies;
         using var client = new TcpClient();
@@ -117,7 +118,7 @@ public sealed class LateDataTests
 
         await ReadUntilAsync(wire, Reset, stream: 1);
         await Eventually.HoldsAsync("the request has ended", () => bodies.Used == 0);
-        Assert.Contains("internal_errors_total 0", (await node.GetAsync("/metrics")).Text, StringComparison.Ordinal);
+        Assert.Empty(tasks.Failures);
     }
 
     [Fact]

@@ -197,11 +197,14 @@ public sealed partial class SeriesTests
             "/v1/sites/us",
             $$"""{"urls":["{{node.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}"""
         );
-        await Eventually.HoldsAsync(
-            "a link that waits",
-            async () =>
-                (await node.GetAsync("/metrics")).Text.Contains("raftcluster_site_waiting{", StringComparison.Ordinal)
-        );
+        foreach (var series in new[] { "raftcluster_site_waiting{", "\nraftcluster_site_tombstones " })
+        {
+            await Eventually.HoldsAsync(
+                series,
+                async () => (await node.GetAsync("/metrics")).Text.Contains(series, StringComparison.Ordinal)
+            );
+        }
+
         foreach (var level in new[] { "linearizable", "session", "bounded&max-staleness=10s", "local" })
         {
             await node.GetAsync($"/v1/kv/a?consistency={level}");

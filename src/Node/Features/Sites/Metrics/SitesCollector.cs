@@ -17,10 +17,11 @@ internal sealed class SitesCollector(SiteService sites, IStateMachine store, Tim
             if (OwnSite.Read(rows) is { } self)
             {
                 writer.Set(SiteSeries.SiteStandby, failovers.StandbyOf is null ? 0 : 1, self.Name);
-                if (sites.Tombstones is { } tombstones)
-                {
-                    writer.Set(SiteSeries.SiteTombstones, tombstones);
-                }
+            }
+
+            if (sites.Tombstones is { } tombstones)
+            {
+                writer.Set(SiteSeries.SiteTombstones, tombstones);
             }
 
             foreach (var (site, link, backlog, _, _) in sites.GetStatuses(rows))
