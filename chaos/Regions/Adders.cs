@@ -13,11 +13,7 @@ internal sealed class Adders(World world)
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(250);
 
     private readonly ConcurrentQueue<Addition> _additions = [];
-    private volatile bool _hasFailedOver;
     private int _serial;
-
-    /// <summary>Call this once all remaining sites know of a forced failover.</summary>
-    public void NoteFailover() => _hasFailedOver = true;
 
     /// <summary>Adds 1 to a new counter, and retries until it knows the outcome or its time is over.</summary>
     /// <param name="caller">The client.</param>
@@ -31,7 +27,7 @@ internal sealed class Adders(World world)
         var (successes, isInDoubt, told) = (new List<Success>(), false, (Told?)null);
         while (told is null)
         {
-            var (age, followsFailover) = (Stopwatch.GetElapsedTime(began), _hasFailedOver);
+            var age = Stopwatch.GetElapsedTime(began);
             var (answer, wasSent) = await caller.SendAsync(
                 "POST",
                 "/v1/txn",
@@ -41,7 +37,7 @@ internal sealed class Adders(World world)
             );
             if (answer is { Status: 200 })
             {
-                successes.Add(SuccessOf(answer, followsFailover));
+                successes.Add(SuccessOf(answer));
                 if (lose is not null && successes.Count == 1)
                 {
                     await lose();
@@ -72,15 +68,13 @@ internal sealed class Adders(World world)
     /// <returns>A summary.</returns>
     public async Task<string> JudgeAsync()
     {
-        var limited = 0;
         foreach (var table in _additions.GroupBy(addition => addition.Table))
         {
             var rows = await world.Regions[0].RowsAsync(table.Key);
             foreach (var addition in table)
             {
                 var sum = rows.TryGetValue(addition.Key, out var row) ? row.GetProperty("v").GetInt32() : 0;
-                limited += addition.MetTheLimit(sum) ? 1 : 0;
-                world.Expect(addition.IsRight(sum) || addition.MetTheLimit(sum), $"the sum is {sum} for {addition}");
+                world.Expect(addition.IsRight(sum), $"the sum is {sum} for {addition}");
             }
         }
 
@@ -89,15 +83,13 @@ internal sealed class Adders(World world)
             addition.Successes is [var first, .., { IsReplay: true } last] && first.Site != last.Site
         );
         return $"additions: {told[Told.Done].Count()} done, {told[Told.Rejected].Count()} rejected, "
-            + $"{told[Told.Unknown].Count()} unknown; {moved} replayed at another site; "
-            + $"{limited} counted twice, without a home and before the first attempt had arrived";
+            + $"{told[Told.Unknown].Count()} unknown; {moved} replayed at another site";
     }
 
-    private static Success SuccessOf(HttpAnswer answer, bool followsFailover) =>
+    private static Success SuccessOf(HttpAnswer answer) =>
         new(
             Caller.RegionOf(answer),
             JsonElement.Parse(answer.Body).GetProperty("results")[0].GetProperty("value").GetInt32(),
-            answer.Headers.ContainsKey("Raft-Replayed"),
-            followsFailover
+            answer.Headers.ContainsKey("Raft-Replayed")
         );
 }

@@ -12,22 +12,11 @@ internal enum Told
 /// <param name="Site">The site.</param>
 /// <param name="Sum">The counter's value in the response.</param>
 /// <param name="IsReplay">Whether the response was the stored outcome of an earlier attempt.</param>
-/// <param name="FollowsFailover">Whether it was sent after the operator had forced a failover.</param>
-internal sealed record Success(string Site, int Sum, bool IsReplay, bool FollowsFailover);
+internal sealed record Success(string Site, int Sum, bool IsReplay);
 
 /// <summary>One addition of 1 to a counter of its own, with all its attempts.</summary>
 internal sealed record Addition(string Table, string Key, Told Told, IReadOnlyList<Success> Successes)
 {
-    /// <summary>
-    /// Whether it met the one limit that the manual has: in a table without homes, a retry reached a site that had
-    /// neither the first attempt nor a failover.
-    /// </summary>
-    public bool MetTheLimit(int sum) =>
-        Table == SharedTables.Totals
-        && sum == 2
-        && Successes.All(success => success.Sum == 1)
-        && Successes.LastOrDefault(success => !success.IsReplay) is { FollowsFailover: false };
-
     /// <summary>Whether the counter's final value agrees with what the client was told.</summary>
     /// <remarks>Two homes that each count 1 leave 1, so only the responses show that.</remarks>
     public bool IsRight(int sum) =>

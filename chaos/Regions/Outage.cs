@@ -154,7 +154,6 @@ internal sealed class Outage
         await _traffic.SwitchAsync("disable", _lost);
         _ = await _heir.RunAsync(Cast(page["raftctl -e $us site failover"]));
         await _world.Tables.SyncAsync(Survivors);
-        _traffic.Adders.NoteFailover();
         await _world.CurlAsync(Cast(page["curl -X PUT"]));
     }
 

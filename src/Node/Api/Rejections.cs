@@ -22,6 +22,19 @@ internal static class Rejections
             Retryable = true,
         };
 
+    /// <summary>The error for a retry whose first attempt may be among a site's writes that are not here.</summary>
+    public static Problem InDoubt(string? site) =>
+        new(
+            ProblemCode.CommitTimeout,
+            $"the site {site} may have applied an earlier attempt, so this retry was not applied: check the rows. "
+                + "The outcome is missing here until that site's last writes have arrived, and after a copy of the "
+                + "table",
+            HeaderNames.IdempotencyRepeat
+        )
+        {
+            Outcome = ProblemOutcome.Unknown,
+        };
+
     /// <summary>The error for a failed outcome; null for an outcome that the write interprets itself.</summary>
     /// <param name="caller">The caller; null when no tokens are required.</param>
     public static Problem? Of(Outcome outcome, Change change, CallerOptions options, Caller? caller) =>
@@ -45,16 +58,7 @@ internal static class Rejections
             {
                 Outcome = ProblemOutcome.Applied,
             },
-            Outcome.Failed { Kind: FailureKind.InDoubt } failed => new Problem(
-                ProblemCode.CommitTimeout,
-                $"the site {failed.Detail} may have applied an earlier attempt, so this retry was not applied: "
-                    + "check the rows. The outcome is missing here after a copy of the table, and after a forced "
-                    + "failover until that site's last writes have arrived",
-                HeaderNames.IdempotencyRepeat
-            )
-            {
-                Outcome = ProblemOutcome.Unknown,
-            },
+            Outcome.Failed { Kind: FailureKind.InDoubt } failed => InDoubt(failed.Detail),
             Outcome.Failed { Mismatch: { } mismatch } failed => PatchRejections.Of(
                 mismatch,
                 change.FieldOf(failed)

@@ -14,6 +14,9 @@ public sealed class FailoverRetryTests : IDisposable
 {
     private const string Homes = """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""";
     private const string Newest = """{"sites":["eu","us"]}""";
+    private const string Sums = """
+        {"sites":["eu","us"],"conflicts":"merge","columns":[{"name":"n","type":"number","default":0,"merge":"sum"}]}
+        """;
     private const string Add = """{"op":"add","table":"t","key":"k","column":"n"}""";
     private const string Counter = $"{Table}/rows/k";
     private const string Patiently = "Raft-Wait: 60s";
@@ -75,6 +78,63 @@ public sealed class FailoverRetryTests : IDisposable
         Assert.Equal(replayed, (await AddAsync(us, "a", Retry))["Raft-Replayed"]);
         Assert.Equal(200, (await AddAsync(us, "never-sent", Retry)).Status);
         Assert.Equal($$"""{"n":{{sum}}}""", (await us.GetAsync(Counter)).Text);
+    }
+
+    [Theory]
+    [InlineData("POST", "/v1/txn", $$"""{"then":[{{Add}}]}""")]
+    [InlineData("POST", "/v1/batch", $$"""{"items":[{"idempotencyKey":"KEY","then":[{{Add}}]}]}""")]
+    [InlineData("PATCH", Counter, """{"n":NEXT}""")]
+    public async Task Retry_of_a_sum_is_unknown_while_another_site_is_cut_off(string method, string path, string body)
+    {
+        await using var eu = await StartAtAsync("eu", stateVersion: 10);
+        await using var us = await StartAtAsync("us", stateVersion: 10);
+        await ShareAsync(Sums, eu, us);
+        await AddAsync(eu, "first");
+        await SendAsync(eu, 2);
+        await us.SeesAsync("k", """{"n":2}""");
+        await PartAsync(eu, us);
+        await SendAsync(eu, 3);
+
+        Assert.Equal("unknown", (await SendAsync(us, 3, Retry)).Outcome);
+        Assert.Equal(200, (await SendAsync(us, 2, Retry)).Status);
+        Assert.Equal(200, (await AddAsync(us, "new", "Idempotency-Repeat: false")).Status);
+        Assert.Equal("true", (await AddAsync(us, "new", Retry))["Raft-Replayed"]);
+
+        await LinkAsync(eu, us);
+        await UntilAsync(async () => (await SendAsync(us, 3, Retry)).Status == 200);
+        Assert.Equal("""{"n":4}""", (await us.GetAsync(Counter)).Text);
+        Assert.Equal(200, (await AddAsync(us, "never-sent", "Idempotency-Repeat: true; age=0")).Status);
+        await eu.SeesAsync("k", """{"n":5}""");
+
+        Task<Answer> SendAsync(TestNode site, int next, params string[] headers) =>
+            site.SendAsync(
+                method,
+                path,
+                body.Replace("KEY", $"{next}", StringComparison.Ordinal)
+                    .Replace("NEXT", $"{next}", StringComparison.Ordinal),
+                [
+                    .. path == "/v1/batch" ? [] : new[] { $"Idempotency-Key: {next}" },
+                    $"Content-Type: application/{(method == "PATCH" ? "merge-patch+" : "")}json",
+                    Patiently,
+                    .. headers,
+                ]
+            );
+    }
+
+    [Fact]
+    public async Task Retry_of_a_sum_waits_for_a_first_attempt_that_is_on_its_way()
+    {
+        await using var eu = await StartAtAsync("eu", stateVersion: 10);
+        await using var us = await StartAtAsync("us", stateVersion: 10);
+        await ShareAsync(Sums, eu, us);
+
+        for (var key = 0; key < 20; key++)
+        {
+            await AddAsync(eu, $"{key}");
+            Assert.Equal("true", (await AddAsync(us, $"{key}", Retry))["Raft-Replayed"]);
+        }
+
+        Assert.Equal("""{"n":20}""", (await us.GetAsync(Counter)).Text);
     }
 
     [Fact]

@@ -66,6 +66,27 @@ internal static class MovedRetry
         return table is null ? null : WaitAndServeAsync(request, site, table, failover.IsMoving, channelTo);
     }
 
+    public static HomeRoute AnyRow(string table) => new(table, "-"u8.ToArray(), DefinitionRevision: 0);
+
+    /// <summary>Adds a site's position to the request's session, by a read of the channel's row.</summary>
+    public static async Task<HomeReply> QueryPositionAsync(
+        RequestContext request,
+        SiteRow site,
+        IHomeChannel channel,
+        Deadline deadline
+    )
+    {
+        var (options, seen) = (request.Options, request.Options.OtherSites);
+        options.OtherSites = null;
+        var reply = await channel.QueryRowAsync(site, withVersion: false, deadline);
+        var responder = options.OtherSites;
+        options.OtherSites = OtherSites.With(responder?.Text ?? "", seen);
+        return
+            reply.Outcome is HomeOutcome.Done or HomeOutcome.Absent && responder?.Positions[0].FirstId != site.FirstId
+            ? new HomeReply(HomeOutcome.Other, "at whose address another server responds")
+            : reply;
+    }
+
     /// <summary>An unmarked write may be a retry too, but it waits only at the site to which the rows move.</summary>
     private static bool MayOvertake(RequestContext request, KnownFailovers known, SiteFailover failover, bool isOwn)
     {
@@ -96,21 +117,13 @@ internal static class MovedRetry
         Func<HomeRoute, IHomeChannel> channelTo
     )
     {
-        // A read of any row adds that site's position to the request's session.
-        var channel = channelTo(new HomeRoute(table, "-"u8.ToArray(), DefinitionRevision: 0));
+        var channel = channelTo(AnyRow(table));
         var (node, options) = (request.Node, request.Options);
         var (seen, timeout, startedAt) = (options.OtherSites, options.Wait, node.Time.GetTimestamp());
         var isMarked = SiteAttempts.IsRetry(request);
         var limit = isMarked || timeout / 2 < _maxUnmarkedWait ? timeout / 2 : _maxUnmarkedWait;
         using var deadline = Deadline.Start(limit, node.Time);
-        options.OtherSites = null;
-        var reply = await channel.QueryRowAsync(site, withVersion: false, deadline);
-        var responder = options.OtherSites;
-        options.OtherSites = OtherSites.With(responder?.Text ?? "", seen);
-        if (reply.Outcome is HomeOutcome.Done or HomeOutcome.Absent && responder?.Positions[0].FirstId != site.FirstId)
-        {
-            reply = new HomeReply(HomeOutcome.Other, "at whose address another server responds");
-        }
+        var reply = await QueryPositionAsync(request, site, channel, deadline);
 
         // Once the failback has ended, this site must serve without the other one.
         var problem =

@@ -18,8 +18,7 @@ namespace RaftCluster.Node.Features.Sites;
 internal sealed class SharedHandlers : ISharedHandlers
 {
     public Task? TryServeAtHome(Call call, Handler serveLocally) =>
-        TryRouteRow(call, serveLocally)
-        ?? (FindFailover(call) is { } failover ? TryDelayRow(call, failover, serveLocally) : null);
+        TryRouteRow(call, serveLocally) ?? RetryHandlers.TryDelayRow(call, serveLocally);
 
     private static Task? TryRouteRow(Call call, Handler serveLocally)
     {
@@ -54,14 +53,12 @@ internal sealed class SharedHandlers : ISharedHandlers
     public Task? TryTransactAtHome(Call call, TransactionInput input, byte[] body) =>
         HomeRouter.MayRouteToHome(call) && HomeRouter.HomeOf(call, [input]) is { } route
             ? SendTransactionAsync(call, route, input, body).AsTask()
-        : FindFailover(call) is { } failover ? TryDelayTransaction(call, failover, input, body)
-        : null;
+            : RetryHandlers.TryDelayTransaction(call, input, body);
 
     public Task? TryBatchAtHome(Call call, BatchItem[] items, byte[] body) =>
         HomeRouter.MayRouteToHome(call) && HomeRouter.HomeOf(call, items.Select(static item => item.Input)) is { } route
             ? SendBatchAsync(call, route, items, body).AsTask()
-        : MovedRetry.FindFailover(call) is { } failover ? TryDelayBatch(call, failover, items, body)
-        : null;
+            : RetryHandlers.TryDelayBatch(call, items, body);
 
     public ValueTask ServeVersionsAsync(Call call, Table table) => SharedRow.RespondAsync(call, table);
 
@@ -71,36 +68,6 @@ internal sealed class SharedHandlers : ISharedHandlers
     public Caller? CallerForTransactions(Call call, Caller site) => SiteRights.ForTransactions(call, site);
 
     public ValueTask<Check> CheckLinksAsync(Call call, bool asksLeader) => SiteReadiness.CheckAsync(call, asksLeader);
-
-    private static SiteFailover? FindFailover(Call call) =>
-        call.IsWrite && call.Options.IsRetryable ? MovedRetry.FindFailover(call) : null;
-
-    // These three are apart from their callers, so that other writes allocate no closure.
-    private static Task? TryDelayRow(Call call, SiteFailover failover, Handler serveLocally) =>
-        TablePath.Read(call, out var table) is null
-            ? TryDelay(call, failover, [table], () => serveLocally(call))
-            : null;
-
-    private static Task? TryDelayTransaction(Call call, SiteFailover failover, TransactionInput input, byte[] body) =>
-        TryDelay(call, failover, TablesOf(input), () => WritePath.RunAsync(call, new TransactionWrite(input), body));
-
-    private static Task? TryDelayBatch(Call call, SiteFailover failover, BatchItem[] items, byte[] body) =>
-        TryDelay(
-            call,
-            failover,
-            items.Where(static item => item.Key is not null).SelectMany(static item => TablesOf(item.Input)),
-            () => BatchWrite.RunAsync(call, items, body)
-        );
-
-    private static Task? TryDelay(
-        Call call,
-        SiteFailover failover,
-        IEnumerable<string> tables,
-        Func<ValueTask> serve
-    ) => MovedRetry.TryServe(call, failover, tables, row => new HomeChannel(call, row, [], serve));
-
-    private static IEnumerable<string> TablesOf(TransactionInput input) =>
-        input.Tables().Select(static named => named.Table);
 
     /// <summary>
     /// Reads which row a request is for. The key is empty for a POST, which generates one. It returns false if the
@@ -212,7 +179,7 @@ internal sealed class SharedHandlers : ISharedHandlers
     /// <summary>
     /// Copies the body and leaves it unread, because this cluster may still serve the request itself.
     /// </summary>
-    private static async ValueTask<(Problem? Problem, byte[] Body)> PeekBodyAsync(Call call)
+    public static async ValueTask<(Problem? Problem, byte[] Body)> PeekBodyAsync(Call call)
     {
         // The site that serves the request checks the flag's value, and the length of the row itself.
         var maxLength = RowLimits.MaxJsonBody(call, isImport: call.Query.Has("import"));
