@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
@@ -32,7 +33,7 @@ public sealed class ServingSiteTests
         await using var toEu = await LagAsync(us, eu);
 
         Assert.Equal((200, 200), ((await eu.GetAsync(Fit)).Status, (await us.GetAsync(Fit)).Status));
-        await (version < 10 ? Task.CompletedTask : ReportAsync(SiteStanding.Lagging, eu, us));
+        await (version < 10 ? Task.CompletedTask : ReportAsync(SiteStanding.LaggingInService, eu, us));
         Assert.Equal(version >= 10, eu.RowsOf(SystemTables.Sites).Exists(IsStanding));
     }
 
@@ -44,19 +45,105 @@ public sealed class ServingSiteTests
         await ShareAsync(Two, eu, us);
         await SeparateAsync(eu, us);
         await WriteBacklogAsync(eu, us);
+        await PassAsync(eu, us);
         await using var toUs = await LagAsync(eu, us);
         await using var toEu = await LagAsync(us, eu);
-        await ReportAsync(SiteStanding.Lagging, eu, us);
+        await ReportAsync(SiteStanding.LaggingInService, eu, us);
 
         eu.Consensus.Lead();
         us.Consensus.Lead();
 
-        await PassAsync(eu, us);
+        await UntilAsync(async () => (await eu.GetAsync(Fit)).Status == 200 || (await us.GetAsync(Fit)).Status == 200);
         await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu));
         await FailsAsync(eu, "s behind us");
         await PassAsync(us);
         await CutAsync(eu, us);
         await PassAsync(eu);
+    }
+
+    [Fact, Long]
+    public async Task Returning_site_stays_out_while_one_that_lags_too_serves()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await SeparateAsync(eu, us);
+        await WriteBacklogAsync(eu, us);
+        await PassAsync(eu, us);
+        await using var toUs = await LagAsync(eu, us);
+        await using var toEu = await LagAsync(us, eu);
+        await ReportAsync(SiteStanding.LaggingInService, eu, us);
+
+        eu.Consensus.Lead();
+
+        await ReportAsync(SiteStanding.Lagging, eu);
+        await FailsAsync(eu, "s behind us");
+        Assert.Equal(200, (await us.GetAsync(Fit)).Status);
+        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(us));
+        await PassAsync(eu);
+    }
+
+    [Fact, Long]
+    public async Task Both_sites_serve_while_both_copy_after_a_compaction()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await MeetAsync(eu, us);
+        await SeparateAsync(eu, us);
+        await PassAsync(eu, us);
+        foreach (var site in new[] { eu, us })
+        {
+            await site.SetAsync($"missed-at-{OwnOf(site).Name}", "{}");
+            await site.WriteAsync("PUT", "/v1/kv/later", "1");
+            await ProposeAsync(site, new Operation.Compact(site.Store.Applied.Revision));
+
+            // Neither the copy nor a report gets through.
+            site.Consensus.Answer = static entry =>
+                entry.Span.IndexOf("missed-at"u8) < 0 && entry.Span.IndexOf("$standing"u8) < 0
+                    ? null
+                    : new Proposal.NotLeader();
+        }
+
+        await LinkAsync(eu, us);
+        await UntilAsync(() => Task.FromResult(IsCopying(eu, "us") && IsCopying(us, "eu")));
+
+        Assert.Equal((200, 200), ((await eu.GetAsync(Fit)).Status, (await us.GetAsync(Fit)).Status));
+        us.Consensus.Answer = null;
+        await FailsAsync(eu, "still copying");
+        await PassAsync(us);
+
+        static bool IsCopying(TestNode site, string source) =>
+            site.Services.Get<SiteService>().LinkOf(source) is { Copying: not null, IsFarBehind: true };
+    }
+
+    [Fact, Long]
+    public async Task Strict_homes_that_all_restart_while_they_lag_keep_serving()
+    {
+        var logs = new List<(long Term, byte[] Entry)[]>();
+        await using (var first = await StartAsync("eu"))
+        {
+            await using var second = await StartAsync("us");
+            await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu","us":"us"}}""", first, second);
+            await WritesAsync(second, $"{Table}/rows/us");
+            await SeparateAsync(first, second);
+            await WriteBacklogAsync(first, second);
+            logs.AddRange(first.Consensus.CopyLog(), second.Consensus.CopyLog());
+        }
+
+        await using var eu = await RestartAsync(logs[0], "eu");
+        await using var us = await RestartAsync(logs[1]);
+        await FailsAsync(eu, "for which it is the home site");
+        await FailsAsync(us, "for which it is the home site");
+
+        await using var toUs = await LagAsync(eu, us);
+        await using var toEu = await LagAsync(us, eu);
+
+        await ReportAsync(SiteStanding.Held, eu, us);
+        await PassAsync(eu, us);
+        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu));
+        await FailsAsync(eu, "for which it is the home site");
+        await PassAsync(us);
     }
 
     [Fact, Long]
@@ -70,9 +157,11 @@ public sealed class ServingSiteTests
         await SeparateAsync(eu, ap);
         await SeparateAsync(us, ap);
         await WriteBacklogAsync(eu, us, ap);
+        await PassAsync(eu, us, ap);
         await using var toUs = await LagAsync(eu, us);
         await using var toAp = await LagAsync(us, ap);
         await using var toEu = await LagAsync(ap, eu);
+        await ReportAsync(SiteStanding.LaggingInService, eu, us, ap);
 
         // Each site's writes are now confirmed by the one behind which it lags.
         foreach (var (site, source) in new[] { (us, eu), (ap, us), (eu, ap) })
@@ -81,7 +170,7 @@ public sealed class ServingSiteTests
             await ConfirmAllAsync(source, site);
         }
 
-        await ReportAsync(SiteStanding.Lagging, eu, us, ap);
+        await ReportAsync(SiteStanding.LaggingInService, eu, us, ap);
         await PassAsync(eu, us, ap);
     }
 
@@ -217,9 +306,9 @@ public sealed class ServingSiteTests
 
     private static bool IsStanding(Row row) => row.Key.Span.SequenceEqual("$standing"u8);
 
-    private static Task<TestNode> RestartAsync((long Term, byte[] Entry)[] log) =>
+    private static Task<TestNode> RestartAsync((long Term, byte[] Entry)[] log, string name = "us") =>
         TestNode.LeaderAsync(
-            static options => options with { Site = "us", StrictHomes = true },
+            options => options with { Site = name, StrictHomes = true },
             prepare: node =>
             {
                 node.Consensus.EntryTime = NextTime;

@@ -46,6 +46,9 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     /// </summary>
     public bool? IsFarBehind { get; init; }
 
+    /// <summary>Whether the link must copy all tables again, because the site has compacted its changes.</summary>
+    public bool HasMissedHistory { get; init; }
+
     /// <summary>How well the site can serve clients, as it last reported.</summary>
     public SiteStanding Standing { get; init; }
 

@@ -71,7 +71,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
         if (head.Next == PageHead.Compacted)
         {
             var caughtUpAt = _knowsLag ? State.CaughtUpAt : _storedAt ?? State.CaughtUpAt;
-            State = State with { IsFarBehind = true, CaughtUpAt = caughtUpAt };
+            State = State with { IsFarBehind = true, HasMissedHistory = true, CaughtUpAt = caughtUpAt };
         }
         else if (head.FirstTime is { } first && AgeOf(first, head) is var age && age > FarLag)
         {
@@ -161,6 +161,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
                 : State.IsFarBehind,
             CaughtUpAt = caughtUpAt,
             Copying = tableToCopy,
+            HasMissedHistory = State.HasMissedHistory && tableToCopy is not null,
             RemoteRound = head.Round,
             RemoteComparison = head.Compared,
             CaughtUpHead = isAtNewest ? WithOnlyTables(head, followed) : State.CaughtUpHead,

@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 /// <remarks>
 /// A site that is catching up sends its clients away only if another site has a better <see cref="SiteStanding"/>. So
-/// when a partition heals and all sites lag, all keep serving, until one of them has caught up.
+/// when a partition heals and all sites lag, all keep serving, until one of them has caught up. A site that has kept
+/// serving ranks above one that returns, because it has the writes that clients have made since.
 /// </remarks>
 internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> linkOf)
 {
@@ -48,16 +49,15 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
         var failovers = KnownFailovers.Read(rows);
         var sites = SiteRow.ReadAll(rows).Others;
         var serving = sites.Where(site => failovers.Of(site.Name)?.IsStandby != true).ToList();
+        var term = local.Consensus.LedTerm;
+        var isServing = Volatile.Read(ref _servingInTerm) == term;
         var obstacles = sites
             .Select(FindSuspension)
-            .Concat(serving.Select(FindLag))
-            .Append(FindBlockedHomes(rows))
+            .Concat(serving.Select(site => FindLag(site, isServing)))
+            .Append(FindHeldHomes(rows, failovers))
             .OfType<Obstacle>()
             .ToList();
         var standing = obstacles.Select(static one => one.Standing).DefaultIfEmpty().Max();
-
-        var term = local.Consensus.LedTerm;
-        var isServing = Volatile.Read(ref _servingInTerm) == term;
         var why = failovers.StandbyOf is { } active
             ? $"this site is a standby, and {active} has taken over"
             : obstacles.Find(static one => one.Standing == SiteStanding.Blocked)?.Why;
@@ -73,7 +73,8 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
     /// <summary>Whether clients are better off at another site.</summary>
     /// <remarks>
     /// Two sites learn of their lag at the same moment, before either has reported it. So a site that is serving also
-    /// checks whether the other one lacks its own old writes. One that has just started waits for the report.
+    /// checks whether the other one lacks its own old writes, or must copy them. One that has just started waits for
+    /// the report.
     /// </remarks>
     private bool IsBetter(IRowReader rows, SiteRow site, SiteStanding own, bool isServing)
     {
@@ -86,16 +87,32 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
             return false;
         }
 
-        if (own == SiteStanding.Copying)
+        // A copy after a compaction only updates the tables, while a first one leaves them nearly empty.
+        var hasRows = own == SiteStanding.LaggingInService || link.HasMissedHistory;
+        if (isServing && hasRows && MustCopy(rows, link, confirmed))
+        {
+            return false;
+        }
+
+        if (own >= SiteStanding.CopyingInService)
         {
             return !link.IsSilent(site, local.Time);
         }
 
         // The confirmation is as old as the response that brought it.
         var silence = local.Time.GetElapsedTime(respondedAt);
-        var isFailing = link.HasFailed(site) && silence > _maxFailure;
-        return !isFailing && !(isServing && AgeOfUnconfirmed(rows, site, confirmed) - silence > LinkStatus.FarLag);
+        return Responds(site) && !(isServing && AgeOfUnconfirmed(rows, site, confirmed) - silence > LinkStatus.FarLag);
     }
+
+    private bool Responds(SiteRow? site) =>
+        site is not null
+        && LinkTo(site) is { LastResponseAt: { } respondedAt } link
+        && !(link.HasFailed(site) && local.Time.GetElapsedTime(respondedAt) > _maxFailure);
+
+    /// <summary>Whether another site is copying all tables, or needs changes that are compacted here.</summary>
+    private bool MustCopy(IRowReader rows, LinkState link, long confirmed) =>
+        link.AdvertisedTables.All(static table => table.CopiedRequesterBase == 0)
+        || (confirmed + 1 < rows.OldestRevision && confirmed < _sharedRevision.UpTo(rows.Position.Revision));
 
     private TimeSpan AgeOfUnconfirmed(IRowReader rows, SiteRow site, long confirmed)
     {
@@ -118,20 +135,32 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
             ? new(SiteStanding.Blocked, $"this site was restored, and its link to {site.Name} is suspended")
             : null;
 
-    private Obstacle? FindBlockedHomes(IRowReader rows) =>
-        local.Store.HasHomes
-        && OwnSite.Read(rows)?.Name is { } self
-        && SitePageBuilder
-            .SharedTables(rows, local.Definitions)
-            .Any(table => table.Definition.Sharing.IsHeld && table.Definition.Homes.Any(home => home.Site == self))
-            ? new(
-                SiteStanding.Blocked,
-                "this site can't write the rows for which it is the home site until it has caught up with all other "
-                    + "sites"
-            )
-            : null;
+    private Obstacle? FindHeldHomes(IRowReader rows, KnownFailovers failovers)
+    {
+        if (!local.Store.HasHomes || OwnSite.Read(rows)?.Name is not { } self)
+        {
+            return null;
+        }
 
-    private Obstacle? FindLag(SiteRow site)
+        var sites = SitePageBuilder
+            .SharedTables(rows, local.Definitions)
+            .Where(table => table.Definition.Sharing.IsHeld && table.Definition.Homes.Any(home => home.Site == self))
+            .SelectMany(static table => table.Definition.Sites)
+            .ToHashSet(StringComparer.Ordinal);
+        if (sites.Count == 0)
+        {
+            return null;
+        }
+
+        // A site that does not respond may be serving, and may never end the wait.
+        var onlyLags = sites.All(site => site == self || !failovers.Counts(site) || Responds(SiteRow.Read(rows, site)));
+        return new(
+            onlyLags ? SiteStanding.Held : SiteStanding.Blocked,
+            "this site can't write the rows for which it is the home site until it has caught up with all other sites"
+        );
+    }
+
+    private Obstacle? FindLag(SiteRow site, bool isServing)
     {
         var link = LinkTo(site);
         if (link.IsSilent(site, local.Time))
@@ -152,8 +181,14 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
 
         // Anybody may read this, so it names no table.
         return link.Copying is null
-            ? new(SiteStanding.Lagging, $"this site is {(long)link.Lag(local.Time).TotalSeconds} s behind {site.Name}")
-            : new(SiteStanding.Copying, $"this site is still copying tables from {site.Name}");
+            ? new(
+                isServing ? SiteStanding.LaggingInService : SiteStanding.Lagging,
+                $"this site is {(long)link.Lag(local.Time).TotalSeconds} s behind {site.Name}"
+            )
+            : new(
+                isServing ? SiteStanding.CopyingInService : SiteStanding.Copying,
+                $"this site is still copying tables from {site.Name}"
+            );
     }
 
     private sealed record Obstacle(SiteStanding Standing, string Why);

@@ -10,11 +10,20 @@ internal enum SiteStanding
 {
     Current,
 
+    /// <summary>It lags, and still has its clients.</summary>
+    LaggingInService,
+
     /// <summary>It lacks old writes of a site that responds.</summary>
     Lagging,
 
+    /// <summary>It can't write its own rows until it has caught up with the other sites, which all respond.</summary>
+    Held,
+
     /// <summary>It can't serve, whatever the other sites do.</summary>
     Blocked,
+
+    /// <summary>It copies, and still has its clients.</summary>
+    CopyingInService,
 
     /// <summary>It lacks whole rows. It comes last, because an error is better than a table that looks empty.</summary>
     Copying,
