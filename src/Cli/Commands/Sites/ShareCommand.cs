@@ -139,8 +139,8 @@ internal static class ShareCommand
         {
             Description =
                 "Unshares the table even if this site is the home of some rows, has rows attached to its clients' "
-                + "leases, has not finished its initial copy, or can't reach the table's owner. Writes that have not "
-                + "been replicated yet remain only at this site.",
+                + "leases, or can't reach the table's owner, or if a site has not finished its initial copy. Writes "
+                + "that have not been replicated yet remain only at this site.",
         };
         var command = new Command("unshare", "Stops sharing a table from this cluster. All sites keep their rows.")
         {

@@ -259,6 +259,36 @@ public sealed class DepartureTests
     }
 
     [Fact]
+    public async Task Neither_site_leaves_while_one_has_not_finished_its_copy()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"]}""");
+        await eu.SetAsync("first-row", "{}");
+        us.Consensus.Answer = static entry =>
+            entry.Span.IndexOf("first-row"u8) < 0 ? null : new RaftCluster.Node.Consensus.Proposal.NotLeader();
+        await LinkAsync(eu, us);
+        await eu.WhenRowsAsync(
+            "eu has copied the empty table back",
+            () =>
+            {
+                using var rows = eu.Store.Read();
+                return !SiteRow.Read(rows, "us")!.Copied.IsEmpty;
+            }
+        );
+
+        var refusal = await SiteFailoverTests.RunAsync(eu, "table unshare t", ExitCodes.Rejected);
+
+        Assert.Contains("before us has finished its initial copy", refusal, StringComparison.Ordinal);
+        refusal = await SiteFailoverTests.RunAsync(us, "table unshare t", ExitCodes.Rejected);
+        Assert.Contains("this site may lack rows", refusal, StringComparison.Ordinal);
+        us.Consensus.Answer = null;
+        await UntilAsync(async () => (await eu.SendAsync("PUT", Table, Unshared)).Status == 200);
+        await HasSitesAsync(us, "");
+        Assert.Single(us.RowsOf());
+    }
+
+    [Fact]
     public async Task Third_site_leaves_only_by_force_while_it_cannot_reach_the_owner()
     {
         await using var eu = await StartAsync("eu");

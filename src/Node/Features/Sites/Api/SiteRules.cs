@@ -1,5 +1,6 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
@@ -99,7 +100,7 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
     /// <summary>Rejects the end of a table's sharing that the other sites could miss or misread.</summary>
     private ValidationError? CheckLeaving(IRowReader rows, Table table)
     {
-        var (sites, others) = (table.Definition.Sites, SiteRow.ReadAll(rows).Others);
+        var (sites, sharing, others) = (table.Definition.Sites, table.Definition.Sharing, SiteRow.ReadAll(rows).Others);
         var hasCopied = others.Any(site => site.Copied.Any(copy => copy.Table == table.Name));
         foreach (var site in others.Where(site => site.Id != 0 && sites.Contains(site.Name)))
         {
@@ -112,20 +113,31 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
             // A departure is announced and recognized only by the record of a copy, at either end.
             var isOwner = site.Name == sites[0];
             var advertised = link.AdvertisedTables.FirstOrDefault(one => one.Name == table.Name);
-            var isUnrecorded = !hasCopied && advertised?.CopiedRequesterBase != table.Definition.Sharing.Base;
+            var isCopiedThere = advertised?.CopiedRequesterBase == sharing.Base;
+            var isUnrecorded = !hasCopied && !isCopiedThere && advertised is not null;
 
             // An owner that has not heard of it may invite this site again, through a third one.
             var hasThirdSite = sites.Length > 2 || others.Length > 1;
+
+            // The owner has had the table from the start, so it lacks only the rows that this site has brought along.
+            var lacksRows =
+                !isCopiedThere
+                && advertised is not null
+                && (!isOwner || SiteIds.StartedWithRows(sharing.Base))
+                && rows.SizeOf(table.Name).Rows > 0;
+            const string StaysListed = "because the other sites could keep this one in the table";
             var why =
-                isUnrecorded && (isOwner || advertised is not null) ? "before the initial copy has finished"
-                : isOwner && hasThirdSite && link.HasFailed(site) ? $"while the link to {site.Name} is stalled"
+                isOwner && !hasCopied ? "before the initial copy has finished, because this site may lack rows"
+                : isUnrecorded ? $"before the initial copy has finished, {StaysListed}"
+                : lacksRows ? $"before {site.Name} has finished its initial copy, because it would keep only some rows"
+                : isOwner && hasThirdSite && link.HasFailed(site)
+                    ? $"while the link to {site.Name} is stalled, {StaysListed}"
                 : null;
             if (why is not null)
             {
                 return new ValidationError(
                     "sites",
-                    $"can't be removed {why}, because the other sites could keep this one in the table: try again "
-                        + "later, or unshare the table with --force"
+                    $"can't be removed {why}: try again later, or unshare the table with --force"
                 );
             }
         }
