@@ -20,8 +20,8 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
     private readonly Option<string[]> _ignore = new("--ignore")
     {
         Description =
-            "Ignores an object or a kind of object, named as in the check's output, such as token/ops, or "
-            + "issuer. May be repeated.",
+            "Ignores an object or a kind of object, named as in the check's output, such as subscription/mail, or "
+            + "index. May be repeated. Ignoring a revocation or a restriction leaves that access open at one site.",
         HelpName = "name",
     };
     private readonly Option<string[]> _urls = new("--their-endpoints")
@@ -192,14 +192,11 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
 
         if (open.Count > 0)
         {
-            var hint = open.Exists(static gap => gap.Create is not null)
-                ? "Add --create to copy the missing objects where possible. "
-                : "";
             return context.Fail(
                 ExitCodes.ReplicasDiffer,
                 "sites-differ",
                 $"{self} lacks {open.Count} of the objects of {name}",
-                $"{hint}Add --ignore NAME to skip an object that only one site needs."
+                SiteGap.HintFor(open)
             );
         }
 

@@ -1,6 +1,8 @@
 using System.Globalization;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -31,6 +33,9 @@ internal sealed record SiteContents(
     /// Whether it has state version 9: it moves guards and expiry events, and records its revocations.
     /// </summary>
     public bool HandsOver { get; private init; }
+
+    /// <summary>The <see cref="AccessText"/> of each role of etcd's API; empty at an earlier release.</summary>
+    public Dictionary<string, string> Roles { get; private init; } = [];
 
     public IReadOnlyList<ListedLock> GuardingLocks { get; private init; } = [];
 
@@ -73,7 +78,8 @@ internal sealed record SiteContents(
         var tokens = (await client.Tokens.ListAsync(stop)).Where(static token =>
             token.Role is not (TokenRole.Site or TokenRole.Replica)
         );
-        var listed = await OrNoneAsync(ListLeasesAsync());
+        var roles = await OrNoneAsync(ListAsync("$roles", limit: null));
+        var listed = await OrNoneAsync(ListAsync("$leases", MaxListedLeases));
         var leases = await ForEachAsync(
             listed.Where(static row => (bool?)JsonNode.Parse(row.Value.Span)!["implicit"] != true).Take(MaxReadLeases),
             row => client.Leases.GetAsync(long.Parse(row.Key, CultureInfo.InvariantCulture), stop)
@@ -91,6 +97,10 @@ internal sealed record SiteContents(
         )
         {
             HandsOver = (await client.Sites.ListAsync(stop)).Format >= FormatOfHandovers,
+            Roles = roles.ToDictionary(
+                static row => row.Key,
+                static row => AccessText.Of(JsonElement.Parse(row.Value.Span))
+            ),
             GuardingLocks = await OrNoneAsync(ListGuardingLocksAsync()),
             Leases = [.. leases.Select(static one => one.Result).OfType<LeaseStatus>()],
             HasMoreLeases =
@@ -99,11 +109,11 @@ internal sealed record SiteContents(
                 || leases.Any(static one => one.Result is { Rows.Count: >= MaxLeaseRows }),
         };
 
-        async Task<IReadOnlyList<Row>> ListLeasesAsync() =>
+        async Task<IReadOnlyList<Row>> ListAsync(string table, int? limit) =>
             [
                 .. await client
-                    .Table("$leases")
-                    .ListAsync(new RangeQuery { PageSize = 1000, Limit = MaxListedLeases }, cancellation: stop)
+                    .Table(table)
+                    .ListAsync(new RangeQuery { PageSize = 1000, Limit = limit }, cancellation: stop)
                     .ToListAsync(stop),
             ];
 

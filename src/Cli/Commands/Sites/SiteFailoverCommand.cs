@@ -232,7 +232,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
                 "sites-differ",
                 $"{access.Name} differs between the sites, so {target} could give revoked access back; no rows have "
                     + "changed their home site",
-                "Apply each revocation at both sites. Add --ignore NAME if the difference is intended."
+                SiteGap.HintFor(open)
             );
         }
 
@@ -241,8 +241,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
                 ExitCodes.ReplicasDiffer,
                 "sites-differ",
                 $"{target} needs {needed.Name} for the shared tables; no rows have changed their home site",
-                "Add --create to copy the missing objects where possible. Add --ignore NAME to skip an object "
-                    + "that only one site needs."
+                SiteGap.HintFor(open)
             )
             : null;
     }

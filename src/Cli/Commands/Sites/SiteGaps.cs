@@ -23,10 +23,21 @@ internal sealed record SiteGap(string State, string Name, string? Detail = null)
     internal bool ConcernsSharedRows { get; init; }
 
     /// <summary>Whether the sites disagree on who may do what. Neither side is known to be the current one.</summary>
-    internal bool ConcernsAccess => State == Differs && Name.Split('/')[0] is "token" or "issuer";
+    internal bool ConcernsAccess => State == Differs && Name.Split('/')[0] is "token" or "role" or "issuer";
 
     [JsonIgnore]
     public bool IsOpen => State is Missing or Differs;
+
+    /// <summary>What to do about the open gaps. It never suggests skipping one that may be a revocation.</summary>
+    internal static string HintFor(List<SiteGap> open)
+    {
+        var create = open.Exists(static gap => gap.Create is not null)
+            ? "Add --create to copy the missing objects where possible. "
+            : "";
+        return open.Exists(static gap => gap.ConcernsAccess || gap.Name.Split('/')[0] == "revocation")
+            ? $"{create}Apply each revocation and restriction at both sites. Skipping one with --ignore undoes it."
+            : $"{create}Add --ignore NAME to skip an object that only one site needs.";
+    }
 }
 
 /// <summary>Finds what one site has and another lacks. A copy never replaces a definition.</summary>
@@ -49,6 +60,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
                 .Except(source.Tokens.Select(static token => token.Info.Name))
                 .Where(name => !source.Revoked.Contains($"token/{name}"))
                 .Select(name => new SiteGap(SiteGap.Note, $"token/{name}", $"only {target.Name} accepts it")),
+            .. target.Tokens.SelectMany(static token => token.Info.Roles ?? []).Distinct().Select(OfRole),
             .. source.Issuers.Select(OfIssuer),
             .. source.Subscriptions.Select(OfSubscription),
             .. source.Subscriptions.Select(OfDeadLetters),
@@ -261,26 +273,38 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             _ when !hasSameSecret => new(
                 SiteGap.Differs,
                 name,
-                "it has a different secret at each site: revoke the outdated one, and have the other copied"
+                "it has a different secret at each site: revoke the outdated one, and have the other copied. Skip it "
+                    + "with --ignore only if each site is meant to have its own token of this name"
             ),
             _ when TextOf(other) != TextOf(token) => new(
                 SiteGap.Differs,
                 name,
                 "it has other rights or limits at each site: apply each restriction at both"
             ),
+            // Each site salts a password by itself, so only equal hashes prove anything.
+            _ when HashOf(existing!) != HashOf(exported) => new(
+                SiteGap.Note,
+                name,
+                "its passwords can't be compared: if you have changed it at one site, change it at the other too"
+            ),
             _ => null,
         };
 
+        static string? HashOf(string row) => (string?)JsonNode.Parse(row)!["sha256"];
+
         static string TextOf(TokenInfo one) =>
-            JsonSerializer.Serialize(
-                one with
-                {
-                    Revision = 0,
-                    Roles = [.. (one.Roles ?? []).Order(StringComparer.Ordinal)],
-                },
-                CliJson.Default.TokenInfo
-            );
+            AccessText.Of(JsonSerializer.SerializeToElement(one with { Revision = 0 }, CliJson.Default.TokenInfo));
     }
+
+    /// <summary>A role that the target lacks shows as a difference of its users.</summary>
+    private SiteGap? OfRole(string name) =>
+        source.Roles.TryGetValue(name, out var ours) && target.Roles.TryGetValue(name, out var theirs) && ours != theirs
+            ? new(
+                SiteGap.Differs,
+                $"role/{name}",
+                "it has other permissions at each site: apply each restriction at both"
+            )
+            : null;
 
     private SiteGap? OfIssuer(IssuerInfo issuer)
     {
@@ -306,7 +330,17 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         };
 
         static string TextOf(IssuerInfo one) =>
-            JsonSerializer.Serialize(one with { KeyIds = [], Error = null, Revision = 0 }, CliJson.Default.IssuerInfo);
+            AccessText.Of(
+                JsonSerializer.SerializeToElement(
+                    one with
+                    {
+                        KeyIds = [],
+                        Error = null,
+                        Revision = 0,
+                    },
+                    CliJson.Default.IssuerInfo
+                )
+            );
     }
 
     private SiteGap? OfSubscription(SubscriptionStatus subscription)

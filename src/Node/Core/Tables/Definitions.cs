@@ -23,6 +23,7 @@ internal sealed class Definitions
         Table.BuiltIn(SystemTables.Leases),
         Table.BuiltIn(SystemTables.Locks),
         Table.BuiltIn(SystemTables.Tokens),
+        Table.BuiltIn(SystemTables.Roles),
         Table.BuiltIn(SystemTables.Revoked),
         Table.BuiltIn(SystemTables.Devices),
     }.ToFrozenDictionary(table => table.Name, StringComparer.Ordinal);

@@ -82,16 +82,83 @@ public sealed class FailoverAccessTests
     }
 
     [Theory]
-    [InlineData("{'role':'monitor','roles':{'app':#}}", null)]
-    [InlineData("{'role':'admin','roles':{'app':#}}", "token/ann")]
-    [InlineData("{'role':'monitor','roles':{'app':#,'more':#}}", "token/ann")]
-    public async Task Other_rights_of_a_user_of_etcd_stop_a_failover(string user, string? differs)
+    [InlineData("'deny':['a','b'],'otherAudiences':['c','d']", "'otherAudiences':['d','c'],'deny':['b','a']", true)]
+    [InlineData("'deny':[]", "'deny':null", true)]
+    [InlineData(
+        "'subjectLimits':{'a':{'requests':1},'b':{'requests':2}}",
+        "'subjectLimits':{'b':{'requests':2},'a':{'requests':1}}",
+        true
+    )]
+    [InlineData(
+        "'rules':[{'role':'write','when':{'iss':'shop','sub':'eve'}},{'role':'read','on':['a/','b/']}]",
+        "'rules':[{'role':'read','on':['b/','a/']},{'when':{'sub':'eve','iss':'shop'},'role':'write'}]",
+        true
+    )]
+    [InlineData(
+        "'rules':[{'role':'write'},{'role':'admin','when':{'limits':'a'}}]",
+        "'rules':[{'role':'write'},{'role':'admin','when':{'limits':'b'}}]",
+        false
+    )]
+    public async Task Issuers_that_differ_only_in_their_order_are_equal(string atEu, string atUs, bool areEqual)
+    {
+        await using var sites = await GuardedSites.StartAsync();
+        var (eu, us) = (sites.Eu, sites.Us);
+        var expires = DateTimeOffset.UtcNow.AddHours(1).ToUnixTimeSeconds();
+        var eve = _key.Sign($$"""{"iss":"shop","aud":"raft","sub":"eve","exp":{{expires}}}""");
+        await RunAsync(us, $"site failover eu --yes {sites.AsAdmin}");
+
+        await DefineIssuerAsync(eu, $"{{{atEu}}}", _leaked, _key);
+        await DefineIssuerAsync(us, $"{{{atUs}}}", _key, _leaked);
+
+        Assert.Equal(areEqual ? 200 : 503, await WriteAsync(eu, eve));
+        await RunAsync(
+            us,
+            $"site failback eu --yes {sites.AsAdmin}",
+            areEqual ? ExitCodes.Ok : ExitCodes.ReplicasDiffer
+        );
+    }
+
+    [Theory]
+    [InlineData("site check eu")]
+    [InlineData("site failover eu --yes")]
+    public async Task No_advice_suggests_skipping_a_revocation(string command)
+    {
+        await using var sites = await GuardedSites.StartAsync();
+        await CreateTokenAsync(sites.Eu, "leaked", """{"role":"write"}""");
+        await RunAsync(sites.Us, $"site check eu --create {sites.AsAdmin}");
+        await sites.Eu.WriteAsync("DELETE", "/v1/tokens/leaked", null, Admin);
+
+        var report = await RunAsync(sites.Us, $"{command} {sites.AsAdmin}", ExitCodes.ReplicasDiffer);
+
+        Assert.Contains("Skipping one with --ignore undoes it", report, StringComparison.Ordinal);
+        Assert.DoesNotContain("Add --ignore", report, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Tokens_that_each_site_has_made_need_ignore()
+    {
+        await using var sites = await GuardedSites.StartAsync();
+        await CreateTokenAsync(sites.Eu, "ops", """{"role":"write"}""");
+        await CreateTokenAsync(sites.Us, "ops", """{"role":"write"}""");
+
+        var report = await RunAsync(sites.Us, $"site failover eu --yes {sites.AsAdmin}", ExitCodes.ReplicasDiffer);
+
+        Assert.Contains("meant to have its own token of this name", report, StringComparison.Ordinal);
+        await RunAsync(sites.Us, $"site failover eu --yes --ignore token/ops {sites.AsAdmin}");
+    }
+
+    [Theory]
+    [InlineData("{'role':'monitor','roles':{'app':#}}", "false", null)]
+    [InlineData("{'role':'monitor','roles':{'app':#}}", "true", "role/app")]
+    [InlineData("{'role':'admin','roles':{'app':#}}", "false", "token/ann")]
+    [InlineData("{'role':'monitor','roles':{'app':#,'more':#}}", "false", "token/ann")]
+    public async Task Other_rights_of_a_user_of_etcd_stop_a_failover(string user, string mayWrite, string? differs)
     {
         await using var eu = await TestSites.StartAsync("eu");
         await using var us = await TestSites.StartAsync("us");
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
-        await StoreAsync(eu, "{'role':'monitor','roles':{'app':#}}", secret: '0');
-        await StoreAsync(us, user, secret: '1');
+        await StoreAsync(eu, "{'role':'monitor','roles':{'app':#}}", "false", secret: '0');
+        await StoreAsync(us, user, mayWrite, secret: '1');
 
         var report = await RunAsync(
             us,
@@ -99,12 +166,14 @@ public sealed class FailoverAccessTests
             differs is null ? ExitCodes.Ok : ExitCodes.ReplicasDiffer
         );
 
-        Assert.Contains(differs is null ? "us serves" : $"differs  {differs}", report, StringComparison.Ordinal);
+        var line = differs is null ? "note     token/ann: its passwords can't be compared" : $"differs  {differs}";
+        Assert.Contains(line, report, StringComparison.Ordinal);
+        Assert.DoesNotContain(new string('1', 64), report, StringComparison.Ordinal);
 
-        static async Task StoreAsync(TestNode site, string user, char secret)
+        static async Task StoreAsync(TestNode site, string user, string mayWrite, char secret)
         {
-            const string Role = "{'permissions':[{'key':'YQ==','read':true,'write':false}]}";
-            await ProposeAsync(site, Put(SystemTables.Roles, "app", Role), Put(SystemTables.Roles, "more", Role));
+            var role = $"{{'permissions':[{{'key':'YQ==','read':true,'write':{mayWrite}}}]}}";
+            await ProposeAsync(site, Put(SystemTables.Roles, "app", role), Put(SystemTables.Roles, "more", role));
 
             // A grant names the revision that has created its role.
             var granted = user[..^1]

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Api;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 
@@ -68,28 +69,8 @@ internal static class StandbyCredential
         }
 
         var json = JsonElement.Parse(row.Value.Span);
-        var rights = Canonical(json.EnumerateObject().Where(static field => _rights.Contains(field.Name)));
+        var rights = AccessText.Of(json, _rights, "limits", "subjectLimits");
         var hash = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(rights)));
         return $"{hash}/{Revocations.KeyOf(name, json)}";
     }
-
-    /// <summary>An issuer is stored as it was sent, so its order and its escapes may differ.</summary>
-    private static string Canonical(IEnumerable<JsonProperty> fields) =>
-        string.Concat(
-            fields
-                .Where(static field => field.Value.ValueKind != JsonValueKind.Null)
-                .Where(static field => field.Name is not ("limits" or "subjectLimits"))
-                .OrderBy(static field => field.Name, StringComparer.Ordinal)
-                .Select(static field => $"\"{JsonEncodedText.Encode(field.Name)}\":{Canonical(field.Value)},")
-        );
-
-    private static string Canonical(JsonElement value) =>
-        value.ValueKind switch
-        {
-            JsonValueKind.Object => $"{{{Canonical(value.EnumerateObject())}}}",
-            JsonValueKind.Array =>
-                $"[{string.Join(',', value.EnumerateArray().Select(Canonical).Order(StringComparer.Ordinal))}]",
-            JsonValueKind.String => $"\"{JsonEncodedText.Encode(value.GetString()!)}\"",
-            _ => value.GetRawText(),
-        };
 }
