@@ -19,6 +19,7 @@ public readonly struct Writable
     public bool DroppedNames => _version >= EntryFormats.OfDroppedNames;
     public bool EnsuredTables => _version >= EntryFormats.OfEnsuredTables;
     public bool Failovers => _version >= EntryFormats.OfFailovers;
+    public bool FinishedRanges => _version >= EntryFormats.OfFinishedRanges;
     public bool FormerWeights => _version >= EntryFormats.OfFormerWeights;
     public bool FullDisks => _version >= EntryFormats.OfFullDisks;
     public bool Handovers => _version >= EntryFormats.OfHandovers;

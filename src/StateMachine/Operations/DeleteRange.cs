@@ -18,17 +18,27 @@ public abstract partial record Operation
         /// </summary>
         public ImmutableArray<LargePart> LargeParts { get; init; } = [];
 
+        /// <summary>
+        /// The rows that earlier steps of the same request have removed. The result counts them too, so that a retry
+        /// replays the total. It can't be combined with <see cref="LargeParts"/>.
+        /// </summary>
+        public long EarlierRows { get; init; }
+
         /// <summary>The rest of the range, which is deleted row by row.</summary>
         internal IEnumerable<KeyRange> SmallParts =>
             new KeyRange(Start, End).Without(LargeParts.Select(static part => part.Range));
 
         internal override OperationKind Kind =>
-            LargeParts.IsEmpty ? OperationKind.DeleteRange : OperationKind.DeleteLargeRange;
+            !LargeParts.IsEmpty ? OperationKind.DeleteLargeRange
+            : EarlierRows > 0 ? OperationKind.FinishRange
+            : OperationKind.DeleteRange;
 
         internal override string Label => "delete-range";
 
         internal override byte Format =>
-            LargeParts.IsEmpty ? Math.Max(FormatOf(Start), FormatOf(End)) : EntryFormats.OfLargeParts;
+            !LargeParts.IsEmpty ? EntryFormats.OfLargeParts
+            : EarlierRows > 0 ? EntryFormats.OfFinishedRanges
+            : Math.Max(FormatOf(Start), FormatOf(End));
 
         // It only removes rows, so it is accepted on a full disk too.
         internal override bool Grows => false;
@@ -37,6 +47,13 @@ public abstract partial record Operation
 
         internal static DeleteRange Read(scoped ref SpanReader reader) =>
             new(reader.ReadTable(), reader.ReadKey(minLength: 0), reader.ReadKey(minLength: 0));
+
+        internal static DeleteRange ReadLastStep(scoped ref SpanReader reader)
+        {
+            var delete = Read(ref reader) with { EarlierRows = reader.I64("earlier rows") };
+            reader.Require(delete.EarlierRows > 0, "the earlier steps of a range have removed no rows");
+            return delete;
+        }
 
         internal static DeleteRange ReadWithParts(scoped ref SpanReader reader)
         {
@@ -63,6 +80,11 @@ public abstract partial record Operation
             writer.WriteTable(Table);
             writer.WriteKey(Start.Span, minLength: 0);
             writer.WriteKey(End.Span, minLength: 0);
+            if (Kind == OperationKind.FinishRange)
+            {
+                writer.I64(EarlierRows);
+            }
+
             if (LargeParts.IsEmpty)
             {
                 return;
@@ -82,7 +104,7 @@ public abstract partial record Operation
             // Other sites must receive each delete of a shared table.
             var parts = LargeParts.IsEmpty || context.Shared.Has(Encoding.UTF8.GetBytes(Table)) ? [] : LargeParts;
             var rest = new KeyRange(Start, End);
-            var count = 0L;
+            var count = EarlierRows;
 
             // The deletes become events in this order, so it must be that of the keys.
             foreach (var part in parts)

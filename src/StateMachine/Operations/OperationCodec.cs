@@ -41,6 +41,7 @@ internal enum OperationKind : byte
     WidenIndexes = 152,
     FillIndex = 153,
     DeleteLargeRange = 160,
+    FinishRange = 161,
 }
 
 /// <summary>
@@ -62,6 +63,7 @@ internal static class OperationCodec
             OperationKind.Delete => Operation.Delete.Read(ref reader),
             OperationKind.DeleteRange => Operation.DeleteRange.Read(ref reader),
             OperationKind.DeleteLargeRange => Operation.DeleteRange.ReadWithParts(ref reader),
+            OperationKind.FinishRange => Operation.DeleteRange.ReadLastStep(ref reader),
             OperationKind.Get => Operation.Get.Read(ref reader),
             OperationKind.Range => Operation.Range.Read(ref reader, isLong: false),
             OperationKind.Patch => Operation.Patch.Read(ref reader),

@@ -21,6 +21,9 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
 
     protected KeyRange Range => range;
 
+    /// <inheritdoc cref="Operation.DeleteRange.EarlierRows"/>
+    public long EarlierRows { get; init; }
+
     public sealed override bool RemovesMany => true;
 
     /// <summary>The conditions of the removal, and the other operations that are applied with it.</summary>
@@ -31,14 +34,16 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
         EntryCodec.EncodeTransaction(
             BaseTransaction with
             {
-                Then = BaseTransaction.Then.Add(new Operation.DeleteRange(table, range.Start, range.End)),
+                Then = BaseTransaction.Then.Add(
+                    new Operation.DeleteRange(table, range.Start, range.End) { EarlierRows = EarlierRows }
+                ),
             }
         );
 
     /// <summary>Chooses between a clearing and the removal one by one, and encodes the transaction.</summary>
     public sealed override Plan Prepare(RequestContext request)
     {
-        if (_usesOlderFormat)
+        if (_usesOlderFormat || EarlierRows > 0)
         {
             return Plan.Propose(OneByOne);
         }

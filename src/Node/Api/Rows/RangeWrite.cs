@@ -80,9 +80,9 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
                 when RequestRouter.Leaderless(request.Node, TableName) is { } leaderless => new Result.Rejected(
                 TableChecks.NoRangeDelete(leaderless)
             ),
-            // After a removal in steps, the outcome is that of the last step only.
+            // Below state version 10, the outcome of a removal in steps counts only the last one.
             Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>
-                new Result.RangeDeleted(transacted.Revision, deleted.Count + (_steps?.Removed ?? 0)),
+                new Result.RangeDeleted(transacted.Revision, deleted.Count + (_steps?.Uncounted ?? 0)),
             _ => throw Expect.Unhandled(outcome),
         };
 }

@@ -1,4 +1,7 @@
+using System.Text;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -15,7 +18,10 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     private static readonly TableSize _step = new(Rows: 1_000, Bytes: 4 << 20);
 
     /// <summary>How many rows the steps before the last one have removed.</summary>
-    public long Removed { get; private set; }
+    private long _removed;
+
+    /// <summary>How many removed rows the outcome of the last step does not count.</summary>
+    public long Uncounted { get; private set; }
 
     /// <summary>Whether the range needs steps: its table is shared, and it is too large for one revision.</summary>
     public bool AreNeeded(RequestContext request)
@@ -38,6 +44,11 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
             return finalDecision;
         }
 
+        if (CheckHomes(request) is { } notHome)
+        {
+            return new Decision(Proposal: null, notHome);
+        }
+
         var rest = range;
         for (var isFirst = true; ; isFirst = false)
         {
@@ -45,8 +56,13 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
 
             // Each step gets the request's full timeout, so that a long range is not left half removed.
             using var limit = request.StartDeadline();
-            var step = new RangeWrite(table, rest with { End = stepEnd ?? rest.End }) { IsStep = true };
             var isLast = stepEnd is null;
+            var counted = isLast && Writable.At(request.Node.Consensus.StateVersion).FinishedRanges ? _removed : 0;
+            var step = new RangeWrite(table, rest with { End = stepEnd ?? rest.End })
+            {
+                IsStep = true,
+                EarlierRows = counted,
+            };
             var decision = await Proposals.DecideAsync(request, step, isLast ? key : null, limit);
             var result = step.ResultOf(request, decision);
             if (result is Result.Rejected { Problem: var problem })
@@ -59,16 +75,52 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
 
             if (isLast)
             {
+                // A replayed outcome is that of another attempt.
+                Uncounted = decision.Proposal is Proposal.Done { Outcome: Outcome.Replayed } ? 0 : _removed - counted;
                 return decision;
             }
 
             if (decision.Proposal is Proposal.Done && result is Result.RangeDeleted deleted)
             {
-                Removed += deleted.Count;
+                _removed += deleted.Count;
             }
 
             rest = rest with { Start = stepEnd!.Value };
         }
+    }
+
+    /// <summary>Rejects a range with a row of another home, which would otherwise fail only its own step.</summary>
+    private Problem? CheckHomes(RequestContext request)
+    {
+        using var rows = request.ReadRows();
+        var (revision, self) = (rows.Position.Revision, OwnSite.Read(rows)?.Name);
+        var homes = request.Node.Definitions.Find(rows, table, revision)?.Definition.Homes ?? [];
+
+        // The home changes only where a prefix begins or ends, so the first row after each such key is enough.
+        var starts = homes
+            .Select(static home => KeyRange.Prefix(Encoding.UTF8.GetBytes(home.Prefix)))
+            .SelectMany(static keys => new[] { keys.Start, keys.End })
+            .Select(key => key.Span.SequenceCompareTo(range.Start.Span) > 0 ? key : range.Start)
+            .Select(start => range with { Start = start })
+            .Where(static keys => keys.End.IsEmpty || keys.Start.Span.SequenceCompareTo(keys.End.Span) < 0)
+            .Distinct();
+        foreach (var row in starts.SelectMany(keys => rows.Range(table, keys, revision).Take(1)))
+        {
+            if (HomeDefinition.SiteOf(homes, row.Key.Span) is { } home && home != self)
+            {
+                return new Problem(
+                    ProblemCode.NotHome,
+                    $"row '{Encoding.UTF8.GetString(row.Key.Span)}' of {table} is written at the site {home} alone; "
+                        + "nothing changed"
+                )
+                {
+                    Revision = revision,
+                    Retryable = true,
+                };
+            }
+        }
+
+        return null;
     }
 
     /// <summary>Where the next step ends; null for the last step, which removes all the rest.</summary>
@@ -90,7 +142,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
         why with
         {
             Outcome = ProblemOutcome.Unknown,
-            Detail = $"the range is removed in steps, and {Removed} rows are gone. The next step failed: {why.Detail}",
+            Detail = $"the range is removed in steps, and {_removed} rows are gone. The next step failed: {why.Detail}",
         };
 
     /// <summary>

@@ -1,5 +1,6 @@
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
+using Answer = RaftCluster.Tests.Node.Http.Answer;
 
 namespace RaftCluster.Tests.Node.Features.Sites;
 
@@ -117,11 +118,37 @@ public sealed class SharedFeedTests
         }
 
         var before = eu.Store.Applied.Revision;
-        var answer = await eu.SendAsync("DELETE", $"{Table}/rows?prefix=k", null, "Raft-Wait: 60s");
+        var answer = await DeleteAsync();
 
         Assert.Equal((200, before + revisions), (answer.Status, answer.Revision));
         Assert.Equal(count, answer.Json.GetProperty("deleted").GetInt32());
         Assert.Empty(eu.RowsOf());
+        Assert.Equal(answer.Text, (await DeleteAsync()).Text);
+
+        Task<Answer> DeleteAsync() =>
+            eu.SendAsync("DELETE", $"{Table}/rows?prefix=k", null, "Raft-Wait: 60s", "Idempotency-Key: once");
+    }
+
+    [Theory]
+    [InlineData("""{"":"eu","k9":"us"}""", 503, 50)]
+    [InlineData("""{"":"us","k":"eu","k9":"us"}""", 503, 50)]
+    [InlineData("""{"":"us","k0":"eu","k1":"eu","k2":"eu","k3":"eu"}""", 503, 50)]
+    [InlineData("""{"":"us","k":"eu","k9x":"us"}""", 200, 0)]
+    public async Task Range_in_steps_checks_all_homes_before_the_first(string homes, int status, int left)
+    {
+        await using var eu = await StartAsync("eu", static options => options with { MaxWriteWork = 60 });
+        await eu.WriteAsync("PUT", Table, "{}");
+        for (var key = 0; key < 50; key++)
+        {
+            await eu.SetAsync($"k{key}", "{}");
+        }
+
+        await eu.WriteAsync("PUT", Table, $$"""{"sites":["eu","us"],"conflicts":"home","home":{{homes}}}""");
+
+        var answer = await eu.SendAsync("DELETE", $"{Table}/rows?prefix=k", null, "Raft-Wait: 60s");
+
+        Assert.Equal((status, left), (answer.Status, eu.RowsOf().Count));
+        Assert.True(status == 200 || (answer.Code, answer.Outcome) == ("not-home", "not-applied"), answer.Text);
     }
 
     private static async Task<string[]> ChangesAsync(TestNode site, string query) =>
