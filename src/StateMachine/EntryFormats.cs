@@ -124,6 +124,9 @@ public static class EntryFormats
     /// <summary>The oldest format in which a site stores how well it can serve, for the other sites.</summary>
     public const byte OfStandings = 10;
 
+    /// <summary>The oldest format in which a site notes when it took a standby's home.</summary>
+    public const byte OfTakenTurns = 10;
+
     /// <summary>The oldest format that has <see cref="Operation.DeleteRange.EarlierRows"/>.</summary>
     public const byte OfFinishedRanges = 10;
 

@@ -46,6 +46,7 @@ public readonly struct Writable
     public bool SpareOrigin => _version >= EntryFormats.OfSpareOrigin;
     public bool Standings => _version >= EntryFormats.OfStandings;
     public bool SubscriptionInfo => _version >= EntryFormats.OfSubscriptionInfo;
+    public bool TakenTurns => _version >= EntryFormats.OfTakenTurns;
 
     public static Writable At(int stateVersion) => new(stateVersion);
 }

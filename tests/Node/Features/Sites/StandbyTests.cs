@@ -128,6 +128,52 @@ public sealed class StandbyTests
         Assert.Empty(us.RowsOf());
     }
 
+    [Theory, Long]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task Home_first_given_to_a_standby_stays_its_own(bool isPartitioned, bool turnsAgain)
+    {
+        const string Before = """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu","us":"us"}}""";
+        const string After = """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu","de":"eu","us":"us"}}""";
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Before, eu, us);
+        await RunAsync(us, "site failover eu --yes");
+        await SeparateAsync(eu, us);
+        await us.WriteAsync("PUT", Table, After);
+        await us.WriteAsync("PUT", "/v1/tables/new", After);
+        await HaveHomesAsync("us us us", us);
+        await (isPartitioned ? Task.CompletedTask : LinkAsync(eu, us));
+        await (isPartitioned ? Task.CompletedTask : HaveHomesAsync("us us us", eu));
+
+        await RunAsync(eu, "site failover us --force --yes");
+        await LinkAsync(eu, us);
+        await HaveHomesAsync("eu eu eu", eu, us);
+        if (turnsAgain)
+        {
+            await RunAsync(us, "site failover eu --force --yes");
+            await HaveHomesAsync("us us us", eu, us);
+        }
+
+        await RunAsync(turnsAgain ? us : eu, $"site failback {(turnsAgain ? "eu" : "us")} --yes");
+
+        await HaveHomesAsync("eu eu us", eu, us);
+
+        static Task HaveHomesAsync(string homes, params TestNode[] sites) =>
+            Task.WhenAll(
+                from site in sites
+                from table in (string[])[Table, "/v1/tables/new"]
+                select site.WhenResponseAsync(
+                    $"the homes of {table} are {homes}",
+                    table,
+                    found =>
+                        found.Json.TryGetProperty("home", out var all)
+                        && string.Join(' ', all.EnumerateObject().Select(static home => home.Value)) == homes
+                )
+            );
+    }
+
     /// <summary>Links the sites, and waits until each has all that the other has written.</summary>
     private static async Task HealAsync(TestNode eu, TestNode us)
     {

@@ -236,7 +236,7 @@ internal sealed class FailoverSteps(
     private IEnumerable<HomeMove> HandBack()
     {
         var known = KnownFailovers.Read(rows);
-        var taken = known.Taken.Except(known.Given ?? []).ToHashSet();
+        var taken = known.Taken.Except(known.Given ?? []).Except(FindTakenBack(known)).ToHashSet();
         return Move(
             (table, home) =>
                 home.Site == self
@@ -245,6 +245,17 @@ internal sealed class FailoverSteps(
             from: self
         );
     }
+
+    /// <summary>
+    /// The homes that the standby had taken from this site before this site took them. They are this site's own, also
+    /// if it never had them, because they were assigned to it while it was a standby itself.
+    /// </summary>
+    private IEnumerable<TakenHome> FindTakenBack(KnownFailovers known) =>
+        from theirs in (linkOf(failover.Site)?.CaughtUpHead?.Taken ?? []).OfType<TakenHome>()
+        join copy in SiteRow.Read(rows, failover.Site)?.Copied ?? [] on theirs.Base equals copy.RemoteBase
+        join ours in known.Taken on new TakenHome(failover.Site, copy.LocalBase, theirs.Prefix) equals ours
+        where theirs.Turn < ours.Turn
+        select ours;
 
     private IEnumerable<HomeMove> Move(Func<Table, TableHome, bool> isMoved, string to, string? from) =>
         Tables.Select(table => new HomeMove(

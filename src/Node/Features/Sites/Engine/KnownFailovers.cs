@@ -154,6 +154,14 @@ internal sealed record KnownFailovers(
 
     public bool HasTakenOver(string self, string site) => Of(site) is { IsStandby: true } one && one.To == self;
 
+    /// <summary>What a standby reports in <see cref="PageHead.Taken"/>.</summary>
+    public ImmutableArray<TakenHome>? TakenBeforeFailback(string self, string site) =>
+        Of(self) is { Phase: FailoverPhase.Ready } own
+        && own.To == site
+        && Taken.RemoveAll(home => home.From != site || home.Turn == 0) is { IsEmpty: false } homes
+            ? homes
+            : null;
+
     /// <summary>The transaction that writes the row, unless that was written since it was read.</summary>
     public Transaction ToConditionalWrite()
     {

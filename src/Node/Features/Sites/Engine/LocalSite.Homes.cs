@@ -85,7 +85,7 @@ internal sealed partial record LocalSite
         !move.After.Homes.SequenceEqual(move.Table.Definition.Homes)
         || move.After.Sharing != move.Table.Definition.Sharing;
 
-    private static IEnumerable<TakenHome> Gains(HomeMove move, string self) =>
+    private IEnumerable<TakenHome> Gains(HomeMove move, string self) =>
         move
             .After.Homes.Except(move.Table.Definition.Homes)
             .Where(home => home.Site == self)
@@ -93,7 +93,10 @@ internal sealed partial record LocalSite
                 home.From ?? HomeDefinition.SiteOf(move.Table.Definition.Homes, Encoding.UTF8.GetBytes(home.Prefix))!,
                 move.After.Sharing.Base,
                 home.Prefix
-            ));
+            )
+            {
+                Turn = Writable.At(Consensus.StateVersion).TakenTurns ? home.Turn : 0,
+            });
 
     /// <summary>A site that was partitioned may learn of its losses only after it has taken the other over.</summary>
     private static List<TakenHome> FindGiven(HomeMove[] moves, string self, KnownFailovers failovers)

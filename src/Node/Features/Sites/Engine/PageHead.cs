@@ -78,6 +78,9 @@ internal sealed record PageHead(
     /// <summary>The requesting site's failover to it, if a third site's has replaced that; otherwise null.</summary>
     public SiteFailover? Replaced { get; init; }
 
+    /// <summary>The homes that it had taken from the requesting site; null unless it is ready to fail back.</summary>
+    public ImmutableArray<TakenHome>? Taken { get; init; }
+
     /// <summary>How well it can serve clients. A site below state version 10 always appears to be current.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public SiteStanding Standing { get; init; }

@@ -33,4 +33,16 @@ internal sealed record SiteFailover(string Site, string To, long Turn, FailoverP
 
 /// <summary>A home that this site has taken in a failover, and hands back in the failback.</summary>
 /// <param name="Base">The id of the table's sharing, which a later table of the same name does not have.</param>
-internal sealed record TakenHome(string From, ulong Base, string Prefix);
+internal sealed record TakenHome(string From, ulong Base, string Prefix)
+{
+    /// <summary>
+    /// The home's turn when this site first took it; 0 below state version 10. Taking it again gives the same home, so
+    /// this does not count for equality.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long Turn { get; init; }
+
+    public bool Equals(TakenHome? other) => (From, Base, Prefix) == (other?.From, other?.Base, other?.Prefix);
+
+    public override int GetHashCode() => HashCode.Combine(From, Base, Prefix);
+}

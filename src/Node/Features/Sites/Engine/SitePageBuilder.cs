@@ -167,6 +167,7 @@ internal sealed partial class SitePageBuilder
             Compared = pulled.Compared,
             Failovers = failovers.All.IsEmpty ? null : failovers.All,
             Replaced = failovers.Replaced?.FirstOrDefault(one => one.Site == pulled.Name),
+            Taken = failovers.TakenBeforeFailback(self.Name, pulled.Name),
             Standing = StandingRow.Read(_rows),
             // How far this site has the changes of third sites, which its pages pass on.
             Relayed = SiteProgress.RelayedTo(pulled.Name, _rows, _tables.Values),
