@@ -33,9 +33,17 @@ internal interface ISites
     /// <param name="namesRevision">Whether the caller has read the table, and names its revision in If-Match.</param>
     ValidationError? InheritSharing(TableDefinition before, bool namesRevision, ref TableDefinition requested);
 
-    /// <summary>Waits until a forced definition may take homes from another site.</summary>
-    /// <returns>The rejection if that takes too long; otherwise null.</returns>
-    ValueTask<Problem?> PrepareTakeoverAsync(Table table, TableDefinition requested, Deadline deadline);
+    /// <summary>
+    /// Waits until a forced definition may take homes from another site. An end of the sharing waits briefly for
+    /// another site's copy.
+    /// </summary>
+    /// <returns>The rejection if a takeover takes too long; otherwise null.</returns>
+    ValueTask<Problem?> PrepareSharingAsync(
+        Table table,
+        RequestedDefinition requested,
+        bool isForced,
+        Deadline deadline
+    );
 
     /// <summary>Checks a change of a table's sharing, and records its state in the definition.</summary>
     /// <param name="isForced">Whether this site overrules a lost one.</param>

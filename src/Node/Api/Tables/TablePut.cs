@@ -88,9 +88,8 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         var existing = RequestRouter.Find(request.Node, table);
         _ = Specify(existing, ref specified);
         if (
-            isForced
-            && existing is not null
-            && await request.Node.Sites.PrepareTakeoverAsync(existing, specified.Definition, deadline) is { } behind
+            existing is not null
+            && await request.Node.Sites.PrepareSharingAsync(existing, specified, isForced, deadline) is { } behind
         )
         {
             return new Decision(Proposal: null, behind);

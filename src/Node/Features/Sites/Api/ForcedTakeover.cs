@@ -13,7 +13,7 @@ internal sealed class ForcedTakeover(NodeServices node, SiteService service)
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(20);
 
-    /// <inheritdoc cref="ISites.PrepareTakeoverAsync"/>
+    /// <summary>Waits until a forced definition may take homes, and rejects it if that takes too long.</summary>
     public async ValueTask<Problem?> CatchUpAsync(Table table, TableDefinition requested, Deadline deadline)
     {
         var startedAt = node.Time.GetTimestamp();

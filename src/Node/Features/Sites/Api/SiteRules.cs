@@ -8,6 +8,11 @@ namespace RaftCluster.Node.Features.Sites;
 
 internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
 {
+    /// <summary>A link learns only from its next response that the other site has finished a copy.</summary>
+    private static readonly TimeSpan _maxReportAge = 1.25 * SiteClient.LongPollTime;
+
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(20);
+
     public ISiteSessions Sessions { get; } = new SiteSessions(node, service.Owners);
 
     public bool HasIdentity => service.HasIdentity;
@@ -39,10 +44,39 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
             ? null
             : SharingChange.InheritSharing(before, ref requested);
 
-    public ValueTask<Problem?> PrepareTakeoverAsync(Table table, TableDefinition requested, Deadline deadline) =>
-        node.Options.StrictTakeover
-            ? new ForcedTakeover(node, service).CatchUpAsync(table, requested, deadline)
-            : default;
+    public async ValueTask<Problem?> PrepareSharingAsync(
+        Table table,
+        RequestedDefinition requested,
+        bool isForced,
+        Deadline deadline
+    )
+    {
+        if (isForced)
+        {
+            return node.Options.StrictTakeover
+                ? await new ForcedTakeover(node, service).CatchUpAsync(table, requested.Definition, deadline)
+                : null;
+        }
+
+        var started = node.Time.GetTimestamp();
+        while (
+            requested is { HasSites: true, Definition.Sites.IsEmpty: true }
+            && IsBeingCopied()
+            && node.Time.GetElapsedTime(started) < _maxReportAge
+            && !deadline.Token.IsCancellationRequested
+        )
+        {
+            await Task.Delay(_pollInterval, node.Time, CancellationToken.None);
+        }
+
+        return null;
+
+        bool IsBeingCopied()
+        {
+            using var rows = node.Store.Read();
+            return FindCopyingSite(rows, table) is not null;
+        }
+    }
 
     public ValidationError? DecideSharing(
         IRowReader rows,
@@ -102,6 +136,7 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
     {
         var (sites, sharing, others) = (table.Definition.Sites, table.Definition.Sharing, SiteRow.ReadAll(rows).Others);
         var hasCopied = others.Any(site => site.Copied.Any(copy => copy.Table == table.Name));
+        var copying = FindCopyingSite(rows, table);
         foreach (var site in others.Where(site => site.Id != 0 && sites.Contains(site.Name)))
         {
             // Leaving is how an operator resolves a table that can't be replicated.
@@ -113,23 +148,15 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
             // A departure is announced and recognized only by the record of a copy, at either end.
             var isOwner = site.Name == sites[0];
             var advertised = link.AdvertisedTables.FirstOrDefault(one => one.Name == table.Name);
-            var isCopiedThere = advertised?.CopiedRequesterBase == sharing.Base;
-            var isUnrecorded = !hasCopied && !isCopiedThere && advertised is not null;
+            var isUnrecorded = !hasCopied && advertised is not null && advertised.CopiedRequesterBase != sharing.Base;
 
             // An owner that has not heard of it may invite this site again, through a third one.
             var hasThirdSite = sites.Length > 2 || others.Length > 1;
-
-            // The owner has had the table from the start, so it lacks only the rows that this site has brought along.
-            var lacksRows =
-                !isCopiedThere
-                && advertised is not null
-                && (!isOwner || SiteIds.StartedWithRows(sharing.Base))
-                && rows.SizeOf(table.Name).Rows > 0;
             const string StaysListed = "because the other sites could keep this one in the table";
             var why =
                 isOwner && !hasCopied ? "before the initial copy has finished, because this site may lack rows"
                 : isUnrecorded ? $"before the initial copy has finished, {StaysListed}"
-                : lacksRows ? $"before {site.Name} has finished its initial copy, because it would keep only some rows"
+                : site.Name == copying ? $"before {copying} has finished its initial copy, because it would lack rows"
                 : isOwner && hasThirdSite && link.HasFailed(site)
                     ? $"while the link to {site.Name} is stalled, {StaysListed}"
                 : null;
@@ -143,5 +170,30 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
         }
 
         return null;
+    }
+
+    /// <summary>Finds a site that is copying rows which only this site has; null for none.</summary>
+    private string? FindCopyingSite(IRowReader rows, Table table)
+    {
+        // A site that has joined without rows has got them from another one.
+        var (sites, sharing) = (table.Definition.Sites, table.Definition.Sharing.Base);
+        if (
+            sites.IsEmpty
+            || (sites[0] != OwnSite.Read(rows)?.Name && !SiteIds.StartedWithRows(sharing))
+            || rows.SizeOf(table.Name).Rows == 0
+        )
+        {
+            return null;
+        }
+
+        var reports = (
+            from site in sites
+            let link = service.LinkOf(site)
+            where link is { Fault: null or { Reason: not LinkReason.Definition } }
+            from advertised in link.AdvertisedTables
+            where advertised.Name == table.Name
+            select (Site: site, HasCopied: advertised.CopiedRequesterBase == sharing)
+        ).ToList();
+        return reports.Count == 0 || reports.Exists(static one => one.HasCopied) ? null : reports[0].Site;
     }
 }
