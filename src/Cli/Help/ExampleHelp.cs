@@ -6,7 +6,7 @@ using System.Text.RegularExpressions;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Extends <c>--help</c> with examples and exit codes.</summary>
+/// <summary>Writes a command's <c>--help</c>: what is its own first, and then where to find the rest.</summary>
 internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter output) : SynchronousCommandLineAction
 {
     internal static void Extend(RootCommand root, Terminal terminal)
@@ -44,45 +44,75 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
             }
         }
 
-        var code = InvokeStandardHelp(parseResult);
+        var globals = parseResult.RootCommandResult.Command.Options.Where(static option => option.Recursive).ToList();
+        globals.ForEach(static option => option.Hidden = true);
+        var sections = Heading().Split(StandardHelp(parseResult));
+        string Section(string heading) =>
+            Array.Find(sections, text => text.StartsWith(heading, StringComparison.Ordinal))?.TrimEnd() ?? "";
+
         var path = PathOf(parseResult.CommandResult);
-        if (Examples.Of(path) is { } examples)
-        {
-            output.WriteLine("Examples:");
-            foreach (var example in examples)
-            {
-                output.WriteLine($"  {example}");
-            }
-
-            output.WriteLine();
-        }
-
-        output.WriteLine("Exit codes:");
-        foreach (var line in ExitCodesOf(path))
-        {
-            output.WriteLine($"  {line}");
-        }
-
-        output.WriteLine();
-        return code;
+        var usage = Section("Usage:");
+        string[] parts =
+        [
+            Section("Description:"),
+            // The standard help leaves this out if all options are hidden.
+            usage.Contains("[options]", StringComparison.Ordinal)
+                ? usage
+                : $"{usage} [options]",
+            Section("Commands:"),
+            Section("Arguments:"),
+            Section("Options:") is { Length: > 0 } own
+                ? own + output.NewLine + output.NewLine + GlobalNames(globals)
+                : "Options:" + output.NewLine + GlobalNames(globals),
+            Indented("Examples:", Examples.Of(path) ?? []),
+            ExitCodesOf(path) is { } codes
+                ? Indented("Exit codes:", codes)
+                : "'raftctl exit-codes' lists the exit codes.",
+        ];
+        output.WriteLine(string.Join(output.NewLine + output.NewLine, parts.Where(static part => part.Length > 0)));
+        return ExitCodes.Ok;
     }
 
-    /// <summary>Prints the standard help, with default durations as users type them: 10s instead of 00:00:10.</summary>
-    private int InvokeStandardHelp(ParseResult parsed)
+    private string Indented(string heading, IReadOnlyList<string> lines) =>
+        lines.Count == 0 ? "" : string.Join(output.NewLine + "  ", lines.Prepend(heading));
+
+    /// <summary>
+    /// Names the global options without explaining them. Programs that collect a command's options from its help find
+    /// them here, in the usual form of an option's line.
+    /// </summary>
+    private string GlobalNames(List<Option> globals)
+    {
+        return Indented(
+            "  Every command has these options, which 'raftctl --help' explains:",
+            [Names(takesValue: true) + " <value>", Names(takesValue: false)]
+        );
+
+        string Names(bool takesValue) =>
+            string.Join(
+                ", ",
+                globals
+                    .Where(option => option.Arity.MinimumNumberOfValues > 0 == takesValue)
+                    .SelectMany(static option => option.Aliases.Append(option.Name))
+            );
+    }
+
+    /// <summary>The standard help, with default durations as users type them: 10s instead of 00:00:10.</summary>
+    private string StandardHelp(ParseResult parsed)
     {
         using var text = new StringWriter();
         parsed.InvocationConfiguration.Output = text;
-        var code = standardHelp.Invoke(parsed);
+        _ = standardHelp.Invoke(parsed);
         parsed.InvocationConfiguration.Output = output;
-        output.Write(
-            DefaultDuration()
-                .Replace(
-                    text.ToString(),
-                    time => Durations.Typed(TimeSpan.Parse(time.Value, CultureInfo.InvariantCulture))
-                )
-        );
-        return code;
+        return DefaultDuration()
+            .Replace(
+                text.ToString(),
+                time => Durations.Typed(TimeSpan.Parse(time.Value, CultureInfo.InvariantCulture))
+            );
     }
+
+    // Matches before each section of the standard help. Only headings are not indented.
+    [GeneratedRegex(@"^(?=\S)", RegexOptions.Multiline)]
+    private static partial Regex Heading();
 
     // Matches a duration as .NET formats it at the end of "[default: 00:00:10]".
     [GeneratedRegex(@"\b\d\d:\d\d:\d\d(?=\])")]
@@ -109,7 +139,8 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
         return string.Join(' ', names);
     }
 
-    private static string[] ExitCodesOf(string path) =>
+    /// <summary>The exit codes of a command that has its own; null for the usual ones.</summary>
+    private static string[]? ExitCodesOf(string path) =>
         path switch
         {
             "doctor" => ["0  no action is needed", "1  warnings", "2  critical findings, or a wrong command line"],
@@ -125,14 +156,6 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
                 "2  wrong command line, key or target   6  the disk is full",
                 "3  unusable directory or file          7  a backup is corrupt",
             ],
-            _ =>
-            [
-                "0  done                                4  no node reached, or no leader",
-                "1  no such row, table, lease or lock   5  outcome unknown",
-                "2  wrong command line                  6  rejected",
-                "3  precondition failed                 7  local error",
-                "                                       9  applied, but not on every disk yet",
-                "'raftctl exit-codes' lists all of them.",
-            ],
+            _ => null,
         };
 }

@@ -26,7 +26,32 @@ public sealed class HelpTests
         );
         Assert.Contains(command.Description!.Split('\n')[0], prompt.Out, StringComparison.Ordinal);
         Assert.Contains("Examples:\n  ", prompt.Out, StringComparison.Ordinal);
-        Assert.Contains("Exit codes:\n  0", prompt.Out, StringComparison.Ordinal);
+        Assert.Matches("Exit codes:\\s+0|'raftctl exit-codes' lists", prompt.Out);
+    }
+
+    [Fact]
+    public async Task Help_leads_with_the_own_parts_and_only_names_global_options()
+    {
+        var prompt = new Prompt();
+
+        await prompt.RunAsync("lock", "--help");
+
+        Assert.Equal(
+            ["Description:", "Usage:", "Commands:", "Arguments:", "Options:", "Examples:"],
+            prompt.Lines.Where(line => line is [not ' ', .., ':'])
+        );
+        Assert.StartsWith(
+            "  --guard <prefix>",
+            prompt.Lines.SkipWhile(line => line != "Options:").ElementAt(1),
+            StringComparison.Ordinal
+        );
+        Assert.Single(
+            prompt.Lines,
+            line =>
+                line.Contains("--endpoints, ", StringComparison.Ordinal)
+                && line.EndsWith("--timeout <value>", StringComparison.Ordinal)
+        );
+        Assert.DoesNotContain("RAFT_TOKEN_FILE", prompt.Out, StringComparison.Ordinal);
     }
 
     [Theory, MemberData(nameof(Commands))]
@@ -76,7 +101,7 @@ public sealed class HelpTests
     }
 
     [Theory]
-    [InlineData("get", "[default: 10s]")]
+    [InlineData("lock", "[default: 10s]")]
     [InlineData("lock", "[default: 5s]")]
     [InlineData("rolling-restart", "[default: 5m]")]
     public async Task A_default_time_is_shown_as_it_is_typed(string path, string said)
