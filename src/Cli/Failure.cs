@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -37,6 +38,7 @@ internal sealed record Failure(
             )
             {
                 IsRetryUnsafe = unknown.Problem?.Field is "Idempotency-Repeat",
+                Mismatch = OfMismatch(unknown),
             },
             LockHeldException held => new(
                 ExitCodes.NotAcquired,
@@ -61,7 +63,8 @@ internal sealed record Failure(
             ClusterUnavailableException unreachable => new(
                 ExitCodes.Unavailable,
                 "unreachable",
-                unreachable.Message,
+                // The hint has this advice, with the name of the option.
+                unreachable.Message.Replace(LocalTls.PlainPortAdvice, "", StringComparison.Ordinal),
                 UnreachableHint(unreachable)
             ),
             RaftClusterException { Code: "compacted", Problem.OldestRevision: { } oldest } compacted => new(
@@ -133,6 +136,9 @@ internal sealed record Failure(
     internal const string ExpiredAuthorityHint =
         "The nodes need a new CA and new certificates: see 'After the CA has expired' in docs/operate/security.md.";
 
+    internal const string NoClusterHint =
+        "Start a cluster with 'raftctl up', or name its nodes with --endpoints or RAFT_ENDPOINTS.";
+
     internal const string ExpiredCertificateHint =
         "Renew the certificate that has expired. The node loads the new files within seconds.";
 
@@ -152,11 +158,8 @@ internal sealed record Failure(
         {
             switch (cause)
             {
-                // .NET distinguishes this case only by its message.
-                case System.Security.Authentication.AuthenticationException { Message: var message }
-                    when message.Contains("corrupted frame", StringComparison.Ordinal):
-                    return "That port does not use TLS. If the nodes have no certificates, "
-                        + $"{addresses} must begin with http://.";
+                case var _ when LocalTls.IsPlainPort(cause):
+                    return $"If the nodes have no certificates, {addresses} must begin with http://.";
                 case System.Security.Authentication.AuthenticationException { Message: var message }
                     when message.Contains("does not name", StringComparison.Ordinal):
                     return $"{addresses} must use a host name or IP address that is listed in the node's certificate.";
@@ -172,8 +175,8 @@ internal sealed record Failure(
                     return $"Set {authorities} to the file of the CA that signs the nodes' certificates.";
                 case HttpIOException { HttpRequestError: HttpRequestError.ResponseEnded }
                     when unreachable.Endpoint?.Scheme == Uri.UriSchemeHttp:
-                    return "That port does not serve plain HTTP; it may be a node's --peer port. If the nodes "
-                        + $"have certificates, {addresses} must begin with https://.";
+                    return "That port closed the connection without a response, as a port with TLS or a node's "
+                        + $"--peer port does. If the nodes have certificates, {addresses} must begin with https://.";
             }
         }
 
@@ -210,8 +213,7 @@ internal sealed record Failure(
             }
         }
 
-        return OfMismatch(unreachable)
-            ?? "Start a cluster with 'raftctl up', or name its nodes with --endpoints or RAFT_ENDPOINTS.";
+        return OfMismatch(unreachable) ?? NoClusterHint;
     }
 
     /// <summary>Adds the advice to retry with the same idempotency key, for a write with an unknown outcome.</summary>
@@ -233,11 +235,18 @@ internal sealed record Failure(
     /// <summary>Whether a node has rejected a retry, which a new command would send as a first attempt.</summary>
     private bool IsRetryUnsafe { get; init; }
 
+    /// <summary>
+    /// Advice that comes before the hint of an unknown outcome. A node that dies closes its connections just as a port
+    /// with another protocol does, so the outcome stays unknown.
+    /// </summary>
+    private string? Mismatch { get; init; }
+
     /// <summary>The idempotency key to retry with, for the JSON output; null for none.</summary>
     private string? Key { get; init; }
 
     internal int Report(Terminal terminal, bool json)
     {
+        var hint = Mismatch is null ? Hint : $"{Mismatch}\n{Hint}";
         if (json)
         {
             var outcome = Outcome switch
@@ -247,15 +256,15 @@ internal sealed record Failure(
                 Outcome.Unknown => "unknown",
                 _ => null,
             };
-            var line = new FailureLine(Code, Message, Hint, outcome, ExitCode, Key);
+            var line = new FailureLine(Code, Message, hint, outcome, ExitCode, Key);
             terminal.Error.WriteLine(JsonSerializer.Serialize(line, CliJson.Default.FailureLine));
         }
         else
         {
             terminal.Error.WriteLine($"raftctl: {RowText.Printable(Message, keepsLines: true)}");
-            if (Hint is not null)
+            if (hint is not null)
             {
-                terminal.Error.WriteLine(RowText.Printable(Hint, keepsLines: true));
+                terminal.Error.WriteLine(RowText.Printable(hint, keepsLines: true));
             }
         }
 

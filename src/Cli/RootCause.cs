@@ -1,4 +1,5 @@
 using System.Security.Authentication;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -14,8 +15,7 @@ internal static class RootCause
         {
             TimeoutException { InnerException: AuthenticationException download } => download.Message,
             TimeoutException or OperationCanceledException => "it did not respond in time",
-            AuthenticationException { Message: var text }
-                when text.Contains("corrupted frame", StringComparison.Ordinal) => "that port does not use TLS",
+            _ when LocalTls.IsPlainPort(failure) => LocalTls.PlainPortCause,
             { InnerException: { } inner } => Of(inner),
             _ => failure.Message,
         };

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 
 namespace RaftCluster.Shared;
@@ -9,6 +10,14 @@ namespace RaftCluster.Shared;
 /// </summary>
 internal static class LocalTls
 {
+    public const string PlainPortCause = "that port speaks no TLS";
+
+    public const string PlainPortAdvice = ", so its address must begin with http://";
+
+    /// <summary>Whether a handshake failed because the server has no TLS. Only .NET's message says so.</summary>
+    public static bool IsPlainPort(Exception failed) =>
+        failed is AuthenticationException && failed.Message.Contains("corrupted frame", StringComparison.Ordinal);
+
     /// <summary>Creates a policy for chains that downloads nothing.</summary>
     /// <param name="authorities">The trusted CAs; null for the machine's trust store.</param>
     public static X509ChainPolicy Policy(X509Certificate2Collection? authorities = null)

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
@@ -381,10 +382,7 @@ internal sealed class AttemptSender(
     internal static string Reason(Exception failed) =>
         failed.GetBaseException() switch
         {
-            // .NET distinguishes this case only by its message.
-            AuthenticationException { Message: var text }
-                when text.Contains("corrupted frame", StringComparison.Ordinal) =>
-                "that port speaks no TLS, so its address must begin with http://",
+            var cause when LocalTls.IsPlainPort(cause) => LocalTls.PlainPortCause + LocalTls.PlainPortAdvice,
             var cause => cause.Message,
         };
 }
