@@ -13,8 +13,8 @@ internal static class CompactCommand
         var keep = new Option<long?>("--keep")
         {
             Description =
-                "The oldest revision that stays readable: from 1 to the newest. Default: the newest, which "
-                + "drops all history.",
+                "The oldest revision that stays readable. It is a revision, as 'raftctl status' shows, and not a "
+                + "count like the node's --keep-revisions. Default: the newest, which drops all history.",
             HelpName = "revision",
         };
         var older = new Option<TimeSpan?>("--older")

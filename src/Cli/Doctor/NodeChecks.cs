@@ -270,16 +270,11 @@ internal static class NodeChecks
                 Severity.Warning,
                 "lag",
                 node.Name,
-                string.Create(CultureInfo.InvariantCulture, $"{behind} entries behind"),
+                $"{Numbers.Of(behind, "entry", "entries")} behind",
                 "It catches up by itself if its disk and network are fast enough; "
                     + "see the findings about its disk and network."
             )
-            : new Finding(
-                Severity.Good,
-                "lag",
-                node.Name,
-                string.Create(CultureInfo.InvariantCulture, $"{behind} entries behind")
-            );
+            : new Finding(Severity.Good, "lag", node.Name, $"{Numbers.Of(behind, "entry", "entries")} behind");
     }
 
     // All nodes have the same indexes, so one report is enough.

@@ -59,8 +59,9 @@ internal static class ReplicaChecks
                     node.Name,
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{peer.Hints} rows are waiting to be sent to {peer.Node}, whose replica has not been "
-                            + $"compared with this one for {peer.ComparedAgoMs / 1000:0} s"
+                        $"{Numbers.Of(peer.Hints, "row is", "rows are")} waiting to be sent to {peer.Node}, "
+                            + $"whose replica has not been compared with this one "
+                            + $"for {peer.ComparedAgoMs / 1000:0} s"
                     ),
                     isOverdue
                         ? $"Bring {peer.Node} back or remove it: tombstones of deleted rows "

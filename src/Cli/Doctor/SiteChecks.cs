@@ -102,7 +102,7 @@ internal static class SiteChecks
         if (site.Comparison is { Differing: > 0 and var differing })
         {
             yield return Warning(
-                $"{differing} rows differ between {site.Name} and this site",
+                $"{Numbers.Of(differing, "row differs", "rows differ")} between {site.Name} and this site",
                 $"Run 'raftctl site compare {site.Name}'. Rows that it can't "
                     + "repair converge once they are written again."
             );
