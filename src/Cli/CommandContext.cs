@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using System.Diagnostics;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -42,6 +43,15 @@ internal sealed class CommandContext(
     /// <summary>The endpoints that the user specified; empty for a command that needs no cluster.</summary>
     internal ImmutableArray<Uri> Nodes { get; private set; } = [];
 
+    /// <summary>The saved context that the command uses; null for none.</summary>
+    internal SavedContext? Saved { get; private set; }
+
+    /// <summary>Follows advice to run a command, which would otherwise use another context; null if needless.</summary>
+    internal string? ContextReminder =>
+        Saved is not null && parsed.GetValue(globals.Context) is not null
+            ? $"Add --context {Saved.Name} to each command for this cluster."
+            : null;
+
     /// <summary>For a further client. A token's file may be a pipe, which can be read only once.</summary>
     internal RaftClusterOptions? ClientOptions { get; private set; }
 
@@ -81,7 +91,7 @@ internal sealed class CommandContext(
             catch (Exception failed) when (Failure.Of(failed) is not null)
             {
                 // Failure.Of knows all expected exceptions. Any other one is a bug, and is not caught here.
-                return Failure.Of(failed)!.WithIdempotencyKey(context.IdempotencyKey).Report(terminal, context.Json);
+                return context.Fail(Failure.Of(failed)!.WithIdempotencyKey(context.IdempotencyKey));
             }
         };
 
@@ -104,14 +114,11 @@ internal sealed class CommandContext(
             globals,
             async context =>
             {
-                if (globals.EndpointsOf(context.Parsed, terminal) is not { } nodes)
+                if (await context.ChooseClusterAsync() is not { } options)
                 {
-                    // An endpoint is invalid, and EndpointsOf has printed the error.
                     return ExitCodes.Usage;
                 }
 
-                context.Nodes = nodes;
-                var options = context.ClientOptions = await OptionsAsync(context, globals);
                 using var client = new RaftClusterClient(tune?.Invoke(options) ?? options);
                 var file = context.Parsed.GetValue(globals.SessionFile) ?? terminal.Environment("RAFT_SESSION_FILE");
                 using var session = string.IsNullOrEmpty(file) ? null : new SessionFile(file, client, terminal);
@@ -119,19 +126,29 @@ internal sealed class CommandContext(
             }
         );
 
-    /// <summary>
-    /// Builds the client's options on another thread: the token file may be a named pipe, whose read blocks and ignores
-    /// signals.
-    /// </summary>
-    private static async Task<RaftClusterOptions> OptionsAsync(CommandContext context, GlobalOptions globals)
+    /// <summary>Chooses the cluster, and builds the options of a client for it.</summary>
+    /// <returns>Null if an endpoint is invalid. The error has then been printed.</returns>
+    internal async Task<RaftClusterOptions?> ChooseClusterAsync()
     {
+        if (Target.Of(parsed, terminal, globals) is not { } target)
+        {
+            return null;
+        }
+
+        (Nodes, Saved) = target;
+        if (Saved is not null && !Json && !ReadingCommands.Contains(ExampleHelp.PathOf(parsed.CommandResult)))
+        {
+            await terminal.Error.WriteLineAsync($"raftctl: using the context {Saved.Name}");
+        }
+
         try
         {
-            return await Task.Run(
-                    () => globals.ClientOptions(context.Parsed, context.Terminal, context.Nodes),
+            // The token file may be a named pipe, whose read blocks its thread and ignores signals.
+            return ClientOptions = await Task.Run(
+                    () => globals.ClientOptions(parsed, terminal, target),
                     CancellationToken.None
                 )
-                .WaitAsync(context.Cancellation);
+                .WaitAsync(cancellation);
         }
         catch (OperationCanceledException stopped)
         {
@@ -139,6 +156,40 @@ internal sealed class CommandContext(
         }
     }
 
+    /// <summary>Passes this command's context on to each raftctl that a child process runs.</summary>
+    internal void PassContextTo(ProcessStartInfo child)
+    {
+        if (Saved is not null)
+        {
+            child.Environment[Target.ContextVariable] = Saved.Name;
+        }
+    }
+
     internal int Fail(int exitCode, string code, string message, string? hint = null) =>
-        new Failure(exitCode, code, message, hint).Report(terminal, Json);
+        Fail(new Failure(exitCode, code, message, hint));
+
+    /// <summary>Reports a failure. If the context may be its cause, the hint names that.</summary>
+    private int Fail(Failure failure)
+    {
+        if (
+            Saved is not null
+            && (ClientOptions is null || failure.Code is "unreachable" or "unauthenticated" or "forbidden")
+        )
+        {
+            var show = $"'raftctl context show {Saved.Name}' shows the context that is in use.";
+            failure = failure with
+            {
+                Hint = failure.Hint is null or Failure.NoClusterHint ? show : $"{failure.Hint} {show}",
+            };
+        }
+        else if (
+            ContextReminder is { } reminder
+            && failure.Hint?.Contains("raftctl ", StringComparison.Ordinal) == true
+        )
+        {
+            failure = failure with { Hint = $"{failure.Hint}\n{reminder}" };
+        }
+
+        return failure.Report(terminal, Json);
+    }
 }

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using System.CommandLine;
 using System.Security.Cryptography.X509Certificates;
 using RaftCluster.Client;
@@ -8,9 +7,6 @@ namespace RaftCluster.Cli;
 
 internal sealed class GlobalOptions
 {
-    /// <summary>The default endpoints of <c>raftctl up</c>.</summary>
-    private const string DefaultEndpoints = "http://127.0.0.1:8001,http://127.0.0.1:8002,http://127.0.0.1:8003";
-
     private static readonly TimeSpan _minConnectTimeout = TimeSpan.FromSeconds(2);
 
     internal Option<string?> Endpoints { get; } =
@@ -18,8 +14,16 @@ internal sealed class GlobalOptions
         {
             Description =
                 "Base URLs of the nodes, comma separated. Default: RAFT_ENDPOINTS, "
-                + "or ports 8001 to 8003 of this machine, which 'raftctl up' uses.",
+                + "the context's, or ports 8001 to 8003 of this machine, which 'raftctl up' uses.",
             HelpName = "urls",
+            Recursive = true,
+        };
+
+    internal Option<string?> Context { get; } =
+        new("--context")
+        {
+            Description = "The saved context to use. Default: RAFT_CONTEXT, or the one of 'raftctl context use'.",
+            HelpName = "name",
             Recursive = true,
         };
 
@@ -101,62 +105,26 @@ internal sealed class GlobalOptions
             DefaultValueFactory = _ => TimeSpan.FromSeconds(10),
         };
 
-    /// <summary>Returns the specified endpoints. If one is invalid, prints the error and returns null.</summary>
-    internal ImmutableArray<Uri>? EndpointsOf(ParseResult parsed, Terminal terminal)
-    {
-        var text = parsed.GetValue(Endpoints) ?? terminal.Environment("RAFT_ENDPOINTS");
-        var names = (string.IsNullOrWhiteSpace(text) ? DefaultEndpoints : text).Split(
-            ',',
-            StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries
-        );
-        var endpoints = ImmutableArray.CreateBuilder<Uri>();
-        foreach (var name in names)
-        {
-            var url = name.Contains("://", StringComparison.Ordinal) ? name : $"http://{name}";
-            if (
-                !Uri.TryCreate(url, UriKind.Absolute, out var endpoint)
-                || endpoint.Scheme is not ("http" or "https")
-                || endpoint.Query.Length > 0
-            )
-            {
-                terminal.Error.WriteLine($"raftctl: '{name}' is not an endpoint; write http://host:port.");
-                return null;
-            }
-
-            if (EndpointPath.Validate(endpoint) is { } error)
-            {
-                terminal.Error.WriteLine($"raftctl: {error}");
-                return null;
-            }
-
-            endpoints.Add(endpoint);
-        }
-
-        if (endpoints.Count == 0)
-        {
-            terminal.Error.WriteLine("raftctl: --endpoints must list at least one node, such as http://host:port.");
-            return null;
-        }
-
-        return endpoints.ToImmutable();
-    }
-
     /// <summary>
-    /// Builds the client's options. For a client of another site, <paramref name="tokenFile"/> and
-    /// <paramref name="caFile"/> replace the global options.
+    /// Builds the client's options from flags, variables and the context, in that order. For a client of another site,
+    /// <paramref name="tokenFile"/> and <paramref name="caFile"/> replace the global options.
     /// </summary>
     /// <exception cref="IOException">The token file or the CA file can't be read, or is invalid.</exception>
     /// <exception cref="ArgumentException">The token can't be sent in a header, or an option is invalid.</exception>
     internal RaftClusterOptions ClientOptions(
         ParseResult parsed,
         Terminal terminal,
-        ImmutableArray<Uri> endpoints,
+        Target target,
         string? tokenFile = null,
         string? caFile = null
     )
     {
-        var (token, file) = TokenOf(tokenFile ?? parsed.GetValue(TokenFile), terminal);
-        var authorities = FileOf(caFile ?? parsed.GetValue(Authorities) ?? terminal.Environment("RAFT_CA"));
+        var (endpoints, saved) = target;
+        var (token, file) = TokenOf(tokenFile ?? parsed.GetValue(TokenFile), saved?.TokenFile, terminal);
+        var authorities = FileOf(caFile ?? parsed.GetValue(Authorities) ?? terminal.Variable("RAFT_CA") ?? saved?.Ca);
+        var certificate = parsed.GetValue(Certificate) ?? terminal.Variable("RAFT_CERT");
+        // The context's key fits only the context's certificate.
+        var savedKey = certificate is null ? saved?.CertKey : null;
         var options = new RaftClusterOptions
         {
             Token = token,
@@ -164,8 +132,8 @@ internal sealed class GlobalOptions
             // can be read only once.
             TokenFile = File.Exists(file) && new FileInfo(file).Length > 0 ? file : null,
             Authorities = authorities is null ? null : ReadAuthorities(authorities, terminal),
-            CertificateFile = FileOf(parsed.GetValue(Certificate) ?? terminal.Environment("RAFT_CERT")),
-            KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Environment("RAFT_CERT_KEY")),
+            CertificateFile = FileOf(certificate ?? saved?.Cert),
+            KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Variable("RAFT_CERT_KEY") ?? savedKey),
             Time = terminal.Time,
             Endpoints = endpoints,
             HedgeWrites = parsed.GetValue(HedgeWrites),
@@ -208,16 +176,20 @@ internal sealed class GlobalOptions
     }
 
     /// <summary>
-    /// Finds the token: in the file that the command line names, or else in RAFT_TOKEN_FILE, or else in RAFT_TOKEN.
+    /// Finds the token: in the file that the command line names, in RAFT_TOKEN_FILE, in RAFT_TOKEN, or else in the
+    /// context's file.
     /// </summary>
     /// <returns>The token, or null for none; and its file, which is empty if it has none.</returns>
-    private static (string? Token, string File) TokenOf(string? specifiedFile, Terminal terminal)
+    private static (string? Token, string File) TokenOf(string? specifiedFile, string? savedFile, Terminal terminal)
     {
         var file = specifiedFile ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
         var environmentToken = terminal.Environment("RAFT_TOKEN");
         if (file.Length == 0)
         {
-            return (Token("RAFT_TOKEN", environmentToken, terminal), file);
+            var fromVariable = Token("RAFT_TOKEN", environmentToken, terminal);
+            return fromVariable is null && specifiedFile is null && savedFile is not null
+                ? (ReadToken(savedFile, terminal), savedFile)
+                : (fromVariable, file);
         }
 
         // Warn if both variables are set and disagree. A file on the command line overrides them on purpose.
@@ -235,7 +207,7 @@ internal sealed class GlobalOptions
     private static string? FileOf(string? specified) => string.IsNullOrEmpty(specified) ? null : specified;
 
     /// <summary>Reads the first line that is not a comment. A node's token file may have more lines.</summary>
-    private static string ReadToken(string file, Terminal terminal) =>
+    internal static string ReadToken(string file, Terminal terminal) =>
         Token(file, TokenLines.Of(TextFile.Read(file)).FirstOrDefault().Text, terminal)
         ?? throw new IOException($"{file} contains no token.");
 

@@ -56,6 +56,7 @@ internal static class Raftctl
         var root = new RootCommand("Runs and manages a RaftCluster, and reads and writes its data.")
         {
             globals.Endpoints,
+            globals.Context,
             globals.TokenFile,
             globals.Authorities,
             globals.Certificate,
@@ -66,6 +67,7 @@ internal static class Raftctl
             globals.Json,
             globals.Timeout,
             UpCommand.Create(terminal, globals),
+            ContextCommand.Create(terminal, globals),
             StatusCommand.Create(terminal, globals),
             GetCommand.Create(terminal, globals),
             PutCommand.Create(terminal, globals),

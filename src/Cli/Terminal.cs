@@ -55,6 +55,10 @@ internal sealed class Terminal
             }
         );
 
+    /// <summary>An environment variable; null if it is unset or blank.</summary>
+    internal string? Variable(string name) =>
+        Environment(name) is { } value && !string.IsNullOrWhiteSpace(value) ? value : null;
+
     internal static Terminal OfProcess(Signals signals)
     {
         // Told: a full disk is an error, but a closed pipe is only recorded, so that a listing can stop early. Fatal:

@@ -31,6 +31,8 @@ WEBHOOK_PORT = 24890
 # Seconds. Only a check that fails waits so long.
 TIMEOUT = 180
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("RAFT_", "OTEL_"))}
+# No raftctl may reach the clusters of the developer's own contexts.
+ENVIRONMENT["RAFTCTL_CONTEXTS"] = str(ROOT / "artifacts/no-contexts.json")
 # Most processes live for seconds, so they warm up as cheaply as those of tests/Support/ShortLivedProcesses.cs.
 ENVIRONMENT |= {"DOTNET_TC_CallCountThreshold": "1000", "DOTNET_TieredPGO": "0", "DOTNET_EnableWriteXorExecute": "0",
                 "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit": "0"}

@@ -23,4 +23,13 @@ internal static class ShortLivedProcesses
         // A thread that spins for work takes the processor from another process that has some.
         Environment.SetEnvironmentVariable("DOTNET_ThreadPool_UnfairSemaphoreSpinLimit", "0");
     }
+
+    /// <summary>Keeps each raftctl that a test starts away from the clusters of the developer's own contexts.</summary>
+    [ModuleInitializer]
+    internal static void HideContexts()
+    {
+        var missing = Path.Combine(Path.GetTempPath(), $"raft-no-contexts-{Guid.NewGuid():N}", "contexts.json");
+        Environment.SetEnvironmentVariable("RAFTCTL_CONTEXTS", missing);
+        Environment.SetEnvironmentVariable("RAFT_CONTEXT", null);
+    }
 }

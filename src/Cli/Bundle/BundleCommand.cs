@@ -84,7 +84,7 @@ internal static class BundleCommand
                             ExitCodes.Unavailable,
                             "unreachable",
                             $"no node could be reached; {file} contains only that error",
-                            "Specify the nodes with --endpoints or RAFT_ENDPOINTS."
+                            NodeView.UnreachableHint(nodes.Select(static node => node.View))
                         )
                         : ExitCodes.Ok;
                 }

@@ -41,7 +41,7 @@ internal static class FailoverCommand
                             ExitCodes.Unavailable,
                             "unreachable",
                             "no node could be reached, except ones that are drained or being rebuilt",
-                            "Specify the nodes with --endpoints or RAFT_ENDPOINTS."
+                            NodeView.UnreachableHint(views)
                         );
                     }
 

@@ -16,11 +16,13 @@ internal static class StatusCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var disk = new Option<bool>("--disk") { Description = "Also shows what each node's disk holds, by kind." };
+        var wide = new Option<bool>("--wide") { Description = "Also shows each node's Raft indexes and state hash." };
         var command = new Command(
             "status",
-            "Shows every member: role, term, positions, state hash, lag, space on its disk."
+            "Shows how many voters work, and each member's role, revision, lag and free disk space."
         )
         {
+            wide,
             disk,
         };
         command.SetAction(
@@ -33,7 +35,7 @@ internal static class StatusCommand
                         await ViewsAsync(client, context.Nodes, context.QueryTimeout, context.Cancellation)
                     );
                     var redundancy = await RedundancyQuery.AskAsync(context, client, status.Views);
-                    return await ShowAsync(context, status with { Redundancy = redundancy }, disk);
+                    return await ShowAsync(context, status with { Redundancy = redundancy }, wide, disk);
                 }
             )
         );
@@ -112,7 +114,12 @@ internal static class StatusCommand
     }
 
     /// <summary>Prints the report and its warnings, and returns the exit code.</summary>
-    private static async Task<int> ShowAsync(CommandContext context, StatusReport report, Option<bool> disk)
+    private static async Task<int> ShowAsync(
+        CommandContext context,
+        StatusReport report,
+        Option<bool> wide,
+        Option<bool> disk
+    )
     {
         if (context.Json)
         {
@@ -122,23 +129,37 @@ internal static class StatusCommand
         }
         else
         {
-            await PrintTablesAsync(context.Terminal, report, showsDisks: context.Parsed.GetValue(disk));
+            // The hashes show which node differs.
+            var isWide = context.Parsed.GetValue(wide) || report.ReplicasDiffer;
+            await PrintTablesAsync(context.Terminal, report, isWide, showsDisks: context.Parsed.GetValue(disk));
             await WarnOfMissingNodesAsync(context.Terminal, report);
         }
 
         await WarnAsync(context, report);
+        if (!context.Json && report.NeedsAttention)
+        {
+            await context.Terminal.Error.WriteLineAsync(
+                $"Run 'raftctl doctor', which says what to do. {context.ContextReminder}".TrimEnd()
+            );
+        }
+
         return ExitCodeOf(context, report);
     }
 
-    private static async Task PrintTablesAsync(Terminal terminal, StatusReport report, bool showsDisks)
+    private static async Task PrintTablesAsync(Terminal terminal, StatusReport report, bool isWide, bool showsDisks)
     {
-        // Use the first of these tables that fits the terminal's width.
+        if (report.Summary is { } summary)
+        {
+            await terminal.Out.WriteLineAsync(summary);
+        }
+
         var canvas = terminal.Canvas;
-        var table = canvas.Fitting(
-            StatusTables.Full(report),
-            StatusTables.Narrow(report, withAddress: true),
-            StatusTables.Narrow(report, withAddress: false)
-        );
+        var table = isWide
+            ? canvas.Fitting(StatusTables.Full(report))
+            : canvas.Fitting(
+                StatusTables.Narrow(report, withAddress: true),
+                StatusTables.Narrow(report, withAddress: false)
+            );
         canvas.Write(table);
         if (table.Columns.Count == NarrowestColumnCount)
         {
@@ -247,7 +268,7 @@ internal static class StatusCommand
                 ExitCodes.Unavailable,
                 "unreachable",
                 "no node could be reached",
-                "Start a cluster with 'raftctl up', or name its nodes with --endpoints or RAFT_ENDPOINTS."
+                NodeView.UnreachableHint(report.Views)
             );
         }
 

@@ -32,6 +32,11 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
     /// <summary>The readiness checks that failed at the last probe, apart from a drain; null for none.</summary>
     internal string? NotReady { get; private init; }
 
+    /// <summary>The advice for when none of the nodes has responded.</summary>
+    internal static string UnreachableHint(IEnumerable<NodeView> views) =>
+        views.Select(static view => view.Mismatch).FirstOrDefault(static advice => advice is not null)
+        ?? Cli.Failure.NoClusterHint;
+
     /// <summary>
     /// Has the node write to its disk now. An idle node notices a hung disk only after seconds, and one of an earlier
     /// release only this way.
@@ -163,6 +168,38 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
     /// </summary>
     internal static ClusterStatus? LeaderOf(IEnumerable<ClusterStatus?> statuses) =>
         statuses.Where(status => status?.Role == "leader").MaxBy(status => status!.Term);
+
+    /// <summary>Says how many voters work and who leads; null if no node has listed any voters.</summary>
+    internal string? Summary
+    {
+        get
+        {
+            var (working, voters) = Voters;
+            var spare = (working - ((voters / 2) + 1)) switch
+            {
+                < 0 => ", which is not a majority",
+                0 => voters > 1 ? ", and no more can fail" : "",
+                var more => $", and {more} can fail",
+            };
+            return voters == 0
+                ? null
+                : $"{working} of {voters} {(voters == 1 ? "voter works" : "voters work")}{spare}. "
+                    + (Leader is null ? "There is no leader." : $"{Leader} leads.");
+        }
+    }
+
+    /// <summary>Whether the cluster responds, but lacks a leader or a member, or has a sick disk or backup.</summary>
+    internal bool NeedsAttention =>
+        Voters is { All: > 0 } voters
+        && (
+            Leader is null
+            || voters.Working < voters.All
+            || Views.Any(static view =>
+                view.Status is null or { Disk.Low: true } or { DiskProblem: not null } or { Backup.Error: not null }
+            )
+        );
+
+    private (int Working, int All) Voters => ExaminedNode.CountVoters([.. Views.Select(ExaminedNode.WithoutReport)]);
 
     /// <summary>Describes how the nodes' versions differ; null if they don't.</summary>
     internal string? VersionSkew

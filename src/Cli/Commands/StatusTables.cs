@@ -54,7 +54,7 @@ internal static class StatusTables
     }
 
     /// <summary>
-    /// The most important columns, for a terminal 80 characters wide. --json and 'raftctl doctor' show the rest.
+    /// The most important columns, for a terminal 80 characters wide. --wide and --json show the rest.
     /// </summary>
     internal static Table Narrow(StatusReport report, bool withAddress)
     {
@@ -68,7 +68,7 @@ internal static class StatusTables
             var free = view.Status?.Disk switch
             {
                 null => "-",
-                { Low: true } low => $"[red]{Bytes.Format(low.Free)}[/]",
+                { Low: true } low => $"[red]low: {Bytes.Format(low.Free)}[/]",
                 var disk => Bytes.Format(disk.Free),
             };
             string[] address = withAddress ? [AddressOf(view)] : [];

@@ -135,37 +135,25 @@ internal static class ClusterChecks
     private static IEnumerable<Finding> Quorum(IReadOnlyList<ExaminedNode> nodes)
     {
         const string check = "quorum";
-        var voters = nodes
-            .SelectMany(node => node.View.Status?.Members ?? [])
-            .Where(member => member.Role is "voter")
-            .Select(member => member.Id)
-            .Distinct()
-            .ToList();
-        if (voters.Count == 0)
+        var (up, voters) = ExaminedNode.CountVoters(nodes);
+        if (voters == 0)
         {
             yield return new Finding(
                 Severity.Critical,
                 check,
                 Node: null,
                 "no node could be queried",
-                nodes.Select(node => node.View.Mismatch).FirstOrDefault(advice => advice is not null)
-                    ?? "Specify the nodes with --endpoints or RAFT_ENDPOINTS, or start them."
+                NodeView.UnreachableHint(nodes.Select(node => node.View))
             );
             yield break;
         }
 
-        // A voter with an empty log, while others have entries, has lost its disk. It gives no vote.
         var anyHasEntries = nodes.Any(node => node.View.Status?.LastIndex > 0);
-        var leader = ExaminedNode.LeaderOf(nodes);
-        bool CanVote(ExaminedNode node) =>
-            node.WhyNotWorking(leader) is null && (node.View.Status!.LastIndex > 0 || !anyHasEntries);
-
-        var up = nodes.Where(CanVote).Select(node => node.Name).Intersect(voters).Count();
-        var quorum = (voters.Count / 2) + 1;
-        var message = $"{up} of {voters.Count} voters are healthy, and the quorum is {quorum}";
+        var quorum = (voters / 2) + 1;
+        var message = $"{up} of {voters} voters are healthy, and the quorum is {quorum}";
         var empty = nodes.Count(node => anyHasEntries && node.View.Status?.LastIndex == 0);
         var spareVoters = up - quorum;
-        yield return (spareVoters, voters.Count) switch
+        yield return (spareVoters, voters) switch
         {
             (< 0, _) when nodes.Any(node => node.View.Status?.Rebuilding is not null) => new Finding(
                 Severity.Critical,
@@ -178,7 +166,7 @@ internal static class ClusterChecks
                     + "directories: it also uses their quarantined data."
             ),
             // Starting the missing nodes can't help: too few voters still have their data.
-            (< 0, _) when voters.Count - empty < quorum => new Finding(
+            (< 0, _) when voters - empty < quorum => new Finding(
                 Severity.Critical,
                 check,
                 Node: null,

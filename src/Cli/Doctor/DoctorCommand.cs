@@ -47,6 +47,10 @@ internal static class DoctorCommand
                     else
                     {
                         Show(context.Terminal, nodes, examination, context.Parsed.GetValue(all));
+                        if (context.ContextReminder is { } reminder && examination.ExitCode != ExitCodes.Ok)
+                        {
+                            await context.Terminal.Out.WriteLineAsync(reminder);
+                        }
                     }
 
                     return examination.ExitCode;
@@ -175,10 +179,10 @@ internal static class DoctorCommand
 
         var counts = examination.Findings.CountBy(finding => finding.Severity).ToDictionary();
         terminal.Canvas.MarkupLine(
-            $"{Mark(examination.Worst)} {examination.Findings.Count} checks: "
+            $"{Mark(examination.Worst)} {Numbers.Of(examination.Findings.Count, "check")}: "
                 + $"{counts.GetValueOrDefault(Severity.Critical)} critical, "
-                + $"{counts.GetValueOrDefault(Severity.Warning)} warnings, "
-                + $"{counts.GetValueOrDefault(Severity.Note)} notes; the others passed"
+                + $"{Numbers.Of(counts.GetValueOrDefault(Severity.Warning), "warning")}, "
+                + $"{Numbers.Of(counts.GetValueOrDefault(Severity.Note), "note")}; the others passed"
         );
     }
 

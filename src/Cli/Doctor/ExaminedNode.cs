@@ -21,6 +21,25 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
     internal static ExaminedNode? LeaderOf(IEnumerable<ExaminedNode> nodes) =>
         nodes.Where(node => node.View.Status?.Role == "leader").MaxBy(node => node.View.Status!.Term);
 
+    /// <summary>Counts the voters that any node lists, and those of them that help to commit writes.</summary>
+    internal static (int Working, int All) CountVoters(IReadOnlyList<ExaminedNode> nodes)
+    {
+        var voters = nodes
+            .SelectMany(node => node.View.Status?.Members ?? [])
+            .Where(member => member.Role is "voter")
+            .Select(member => member.Id)
+            .Distinct()
+            .ToList();
+
+        // A voter with an empty log, while others have entries, has lost its disk. It gives no vote.
+        var anyHasEntries = nodes.Any(node => node.View.Status?.LastIndex > 0);
+        var leader = LeaderOf(nodes);
+        var working = nodes.Where(node =>
+            node.WhyNotWorking(leader) is null && (node.View.Status!.LastIndex > 0 || !anyHasEntries)
+        );
+        return (working.Select(node => node.Name).Intersect(voters).Count(), voters.Count);
+    }
+
     /// <summary>Says for how long the leader has not heard from it; null unless that is too long.</summary>
     internal string? SilenceTo(ExaminedNode? leader)
     {
@@ -103,6 +122,6 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
         return best ?? WithoutReport(view);
     }
 
-    private static ExaminedNode WithoutReport(NodeView view) =>
+    internal static ExaminedNode WithoutReport(NodeView view) =>
         new(view, Report: null, ClockOffsetMs: 0, UncertaintyMs: 0);
 }

@@ -62,7 +62,7 @@ internal static class CompletionCommand
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish", "powershell");
         var command = new Command(
             "completion",
-            "Prints a shell completion script for commands, options, tables, columns and indexes."
+            "Prints a shell completion script for commands, options, contexts, tables, columns and indexes."
         )
         {
             shell,

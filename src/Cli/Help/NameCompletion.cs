@@ -7,7 +7,7 @@ namespace RaftCluster.Cli;
 
 /// <summary>
 /// Completes the names of tables, columns and indexes when the user presses Tab in a shell. It asks the cluster for
-/// them.
+/// them. It also completes the names of contexts.
 /// </summary>
 internal sealed class NameCompletion(Terminal terminal, GlobalOptions globals)
 {
@@ -20,8 +20,33 @@ internal sealed class NameCompletion(Terminal terminal, GlobalOptions globals)
 
     private delegate Task<IEnumerable<string>> Names(RaftClusterClient client, string table);
 
+    internal void Extend(RootCommand root)
+    {
+        globals.Context.CompletionSources.Add(_ => Contexts());
+        var commands = root.Subcommands.Single(static command => command.Name == "context").Subcommands;
+        foreach (var name in commands.SelectMany(static command => command.Arguments))
+        {
+            name.CompletionSources.Add(at => ArgumentAt(at) == name ? Contexts() : []);
+        }
+
+        ExtendBelow(root);
+    }
+
+    private IEnumerable<CompletionItem> Contexts()
+    {
+        try
+        {
+            return ContextFile.Read(terminal).Contexts.Select(static context => new CompletionItem(context.Name));
+        }
+        catch (IOException)
+        {
+            // The command itself will say why the file can't be read.
+            return [];
+        }
+    }
+
     /// <summary>Adds completions to the arguments and options of all commands below this one.</summary>
-    internal void Extend(Command parent)
+    private void ExtendBelow(Command parent)
     {
         foreach (var command in parent.Subcommands)
         {
@@ -38,7 +63,7 @@ internal sealed class NameCompletion(Terminal terminal, GlobalOptions globals)
                 }
             }
 
-            Extend(command);
+            ExtendBelow(command);
         }
     }
 
@@ -78,12 +103,12 @@ internal sealed class NameCompletion(Terminal terminal, GlobalOptions globals)
         );
         try
         {
-            if (globals.EndpointsOf(parsed, terminal) is not { } nodes)
+            if (Target.Of(parsed, terminal, globals) is not { } target)
             {
                 return [];
             }
 
-            using var client = new RaftClusterClient(globals.ClientOptions(parsed, terminal, nodes));
+            using var client = new RaftClusterClient(globals.ClientOptions(parsed, terminal, target));
             var found = BlockingCalls.Run(() => names(client, table?.Tokens is [var name] ? name.Value : "kv"));
             // The shell would expand special characters in a completion, so offer only plain words.
             return found

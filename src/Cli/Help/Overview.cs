@@ -47,6 +47,7 @@ internal static class Overview
             "The cluster",
             [
                 ("up", "Run a cluster on this machine until Ctrl-C"),
+                ("context", "Save a cluster's endpoints, CA and token file under a name"),
                 ("status", "Show each member's role, lag and disk"),
                 ("member", "List, add, promote and remove members"),
                 ("placement", "Pause and resume rebalancing of sharded tables"),
@@ -83,10 +84,10 @@ internal static class Overview
     private const string Ending = """
         Options:
           -e, --endpoints <urls>  The nodes (RAFT_ENDPOINTS; default: those of 'up')
+          --context <name>        A saved context (RAFT_CONTEXT; default: the current)
           --token-file <file>     Your token file (RAFT_TOKEN_FILE; or set RAFT_TOKEN)
           --ca <file>             The CAs that signed the nodes' certificates (RAFT_CA)
-          --cert <file>           Your certificate (RAFT_CERT)
-          --cert-key <file>       Its private key (RAFT_CERT_KEY)
+          --cert, --cert-key <file>  Your certificate and key (RAFT_CERT, RAFT_CERT_KEY)
           --session-file <file>   Keeps a session between commands (RAFT_SESSION_FILE)
           --read-from <nodes>     leader, nearest or listed (RAFT_READ_FROM)
           --hedge-writes          Resend slow writes through a load balancer
@@ -97,9 +98,7 @@ internal static class Overview
 
         Examples:
           raftctl put greeting hello
-
-        Exit codes:
-          0 done, 1 not found, 2 usage, 3 precondition failed, 4 no node or leader,
+        Exit codes: 0 done, 1 not found, 2 usage, 3 precondition failed, 4 unavailable,
           5 outcome unknown, 6 rejected, 7 local error, 9 not on every disk yet
         """;
 

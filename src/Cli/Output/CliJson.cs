@@ -257,6 +257,7 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 [JsonSerializable(typeof(LeaderLine))]
 [JsonSerializable(typeof(RestartLine))]
 [JsonSerializable(typeof(LayoutFile))]
+[JsonSerializable(typeof(ContextLine))]
 [JsonSerializable(typeof(BackupLine))]
 [JsonSerializable(typeof(ClusterStatus))]
 [JsonSerializable(typeof(CompactResult))]

@@ -46,6 +46,24 @@ public sealed class LockCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Command_under_a_lock_gets_the_context()
+    {
+        var file = Path.GetTempFileName();
+        var saved = $$"""{"version":1,"contexts":[{"name":"prod","endpoints":["{{_node.Url}}"]}]}""";
+        await File.WriteAllTextAsync(file, saved, TestContext.Current.CancellationToken);
+        var prompt = Frozen();
+        prompt.Variables["RAFTCTL_CONTEXTS"] = file;
+        string[] command = OperatingSystem.IsWindows()
+            ? ["cmd", "/c", "if", "not", "%RAFT_CONTEXT%==prod", "exit", "1"]
+            : ["sh", "-c", "test \"$RAFT_CONTEXT\" = prod"];
+
+        var code = await prompt.RunAsync(["lock", "jobs", "--owner", "me", "--context", "prod", "--", .. command]);
+
+        File.Delete(file);
+        Assert.Equal(0, code);
+    }
+
+    [Fact]
     public async Task Lock_without_a_name_takes_the_commands_first_word_and_says_so()
     {
         var prompt = Frozen();

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Text.Json;
 using RaftCluster.Cli;
 using RaftCluster.Tests.Node.Http;
@@ -144,8 +146,9 @@ public sealed class StatusTests
         Assert.Contains("98765432", narrow.Out, StringComparison.Ordinal);
         Assert.All(narrow.Lines, line => Assert.InRange(line.Length, 0, 80));
 
-        // A file or a pipe has no width, and gets everything.
         Assert.Equal(ExitCodes.Ok, await plain.RunAsync("status"));
+        Assert.All(plain.Lines, line => Assert.InRange(line.Length, 0, 80));
+        Assert.Equal(ExitCodes.Ok, await plain.RunAsync("status", "--wide"));
         Assert.Contains("0123456789abcdef0123456789abcdef", plain.Out, StringComparison.Ordinal);
     }
 
@@ -157,6 +160,50 @@ public sealed class StatusTests
 
         Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("get", "a"));
         Assert.Contains("--endpoints must begin with http://", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal(2, prompt.Error.Split("must begin with").Length);
+    }
+
+    [Theory]
+    [InlineData("get a", ExitCodes.Unavailable)]
+    [InlineData("put a 1", ExitCodes.OutcomeUnknown)]
+    [InlineData("status", ExitCodes.Unavailable)]
+    [InlineData("failover", ExitCodes.Unavailable)]
+    public async Task Port_that_closes_without_a_response_gets_the_hint_of_https(string line, int code)
+    {
+        using var port = new TcpListener(IPAddress.Loopback, 0);
+        port.Start();
+        var prompt = new Prompt { Endpoints = $"{port.LocalEndpoint}" };
+        var cancellation = TestContext.Current.CancellationToken;
+
+        var run = prompt.RunAsync(line.Split(' '));
+        // They stay open until the end, because a close with unread bytes would be a reset.
+        var connections = new List<Socket>();
+        while (port.AcceptSocketAsync(cancellation).AsTask() is var next && await Task.WhenAny(run, next) == next)
+        {
+            connections.Add(await next);
+            connections[^1].Shutdown(SocketShutdown.Send);
+        }
+
+        connections.ForEach(static connection => connection.Dispose());
+        Assert.Equal(code, await run);
+        Assert.Contains("--endpoints must begin with https://", prompt.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("raftctl up", prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("leader", "learner", "1 of 1 voter works. n1 leads.")]
+    [InlineData("candidate", "voter", "1 of 2 voters work, which is not a majority. There is no leader.")]
+    public async Task Status_begins_with_how_many_voters_work(string role, string absentRole, string sentence)
+    {
+        await using var node = await FakeNode.StartAsync();
+        var members = $$"""[{"id":"n1","role":"voter"},{"id":"n2","role":"{{absentRole}}"}]""";
+        _ = node.On("GET", "/v1/cluster", 200, View("n1", role, 0, 0, "aa", members));
+        var prompt = new Prompt { Endpoints = node.Url };
+
+        _ = await prompt.RunAsync("status");
+
+        Assert.Equal(sentence, prompt.Lines[0]);
+        Assert.Equal(role != "leader", prompt.Error.Contains("Run 'raftctl doctor'", StringComparison.Ordinal));
     }
 
     [Theory, InlineData("leader", ExitCodes.Unavailable), InlineData("follower", ExitCodes.Ok)]
@@ -196,6 +243,7 @@ public sealed class StatusTests
 
         Assert.Equal(ExitCodes.ReplicasDiffer, await prompt.RunAsync("status", "--endpoints", $"{one.Url},{two.Url}"));
         Assert.Contains("different state hashes", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains(" bb ", prompt.Out, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -233,7 +281,7 @@ public sealed class StatusTests
         }
     }
 
-    private static string View(
+    internal static string View(
         string node,
         string role,
         long commit,

@@ -54,12 +54,11 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
                 async context =>
                 {
                     var parsed = context.Parsed;
-                    if (globals.EndpointsOf(parsed, terminal) is not { } nodes)
+                    if (await context.ChooseClusterAsync() is not { } options)
                     {
                         return ExitCodes.Usage;
                     }
 
-                    var options = globals.ClientOptions(parsed, terminal, nodes);
                     var rotation = new Rotation(
                         context,
                         options,

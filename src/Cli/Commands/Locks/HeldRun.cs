@@ -194,6 +194,7 @@ internal static class HeldRun
         start.Environment["RAFT_LOCK"] = hold.Fence.Lock;
         start.Environment["RAFT_FENCE"] = hold.Fence.ToString();
         start.Environment["RAFT_ENDPOINTS"] = context.Endpoints;
+        context.PassContextTo(start);
         start.Environment[HeldProcesses.Variable] = mark;
 
         // Pass environment variables that are not UTF-8 on unchanged, which the runtime would not do.

@@ -13,6 +13,7 @@ internal static class Shell
             .Replace("{node}", member.Id, StringComparison.Ordinal)
             .Replace("{host}", member.Url!.Host, StringComparison.Ordinal);
         var start = ChildProcess.InShell(command);
+        context.PassContextTo(start);
         start.RedirectStandardOutput = start.RedirectStandardError = true;
         using var process = Process.Start(start)!;
         var lastLines = await Task.WhenAll(

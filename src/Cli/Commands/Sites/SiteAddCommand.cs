@@ -14,9 +14,15 @@ internal static class SiteAddCommand
     internal static Option<string?> TheirTokenFile() =>
         new("--their-token-file")
         {
-            Description = "An administrator's token of the other cluster, if it differs from this cluster's.",
+            Description =
+                "An administrator's token of the other cluster, if it differs from this cluster's. "
+                + "A context's token is never sent to URLs on the command line.",
             HelpName = "file",
         };
+
+    /// <summary>Another site at URLs that the user has typed, which must not get the context's token.</summary>
+    internal static Target OtherSiteAt(List<Uri> urls, CommandContext context) =>
+        new([.. urls], context.Saved is { } saved ? saved with { TokenFile = null } : null);
 
     internal static Option<string?> TheirCa() =>
         new("--their-ca")
@@ -75,7 +81,7 @@ internal static class SiteAddCommand
                         globals.ClientOptions(
                             context.Parsed,
                             terminal,
-                            [.. theirs],
+                            OtherSiteAt(theirs, context),
                             context.Parsed.GetValue(token),
                             context.Parsed.GetValue(authorities)
                         )

@@ -86,7 +86,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             globals.ClientOptions(
                 parsed,
                 terminal,
-                [.. urls.Count > 0 ? urls : site.Urls],
+                urls.Count > 0 ? SiteAddCommand.OtherSiteAt(urls, context) : new([.. site.Urls], context.Saved),
                 parsed.GetValue(_token),
                 parsed.GetValue(_authorities)
             )

@@ -35,6 +35,11 @@ internal static class OptionList
         "RAFT_TOKEN",
         "RAFT_TOKEN_FILE",
         "RAFT_CA",
+        "RAFT_CERT",
+        "RAFT_CERT_KEY",
+        "RAFT_CONTEXT",
+        "RAFT_SESSION_FILE",
+        "RAFT_READ_FROM",
         "RAFT_LOCK",
         "RAFT_FENCE",
     ];

@@ -84,6 +84,8 @@ public sealed class OptionReaderTests
             ("RAFT_NODE", "variable"),
             ("RAFT_DATA", "variable"),
             ("RAFT_ENDPOINTS", "of raftctl"),
+            ("RAFT_CONTEXT", "of raftctl"),
+            ("RAFT_CERT", "of raftctl"),
             ("PATH", "/bin")
         );
 

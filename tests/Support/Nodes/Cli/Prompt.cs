@@ -35,6 +35,9 @@ internal sealed partial class Prompt
     /// <summary>RAFT_TOKEN_FILE.</summary>
     internal string? TokenFile { get; init; }
 
+    /// <summary>Other environment variables. Those of this process are never read.</summary>
+    internal Dictionary<string, string> Variables { get; init; } = [];
+
     internal VirtualTime Time { get; init; } = new();
 
     /// <summary>The clock instead of <see cref="Time"/>, beside a real node.</summary>
@@ -80,7 +83,8 @@ internal sealed partial class Prompt
             IsInScript = IsInScript,
             IsPiped = IsPiped,
             Environment = name =>
-                name switch
+                Variables.GetValueOrDefault(name)
+                ?? name switch
                 {
                     "RAFT_ENDPOINTS" => Endpoints,
                     "RAFT_FENCE" => Fence,

@@ -91,7 +91,7 @@ internal sealed class EtcdOptions
     )
     {
         var timeLimit = context.TimeoutOr(_defaultTimeout);
-        var clientOptions = globals.ClientOptions(context.Parsed, context.Terminal, context.Nodes);
+        var clientOptions = context.ClientOptions!;
         var etcd = EndpointsOf(context.Parsed.GetRequiredValue(From)!)!.Value;
         using var source = new EtcdNodes(
             "etcd",
