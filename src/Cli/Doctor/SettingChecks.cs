@@ -28,7 +28,8 @@ internal static class SettingChecks
                 "profile",
                 Node: null,
                 $"--profile production is not set at {NamesOf(without)}",
-                "Set it before you store real data. See docs/reference/configuration.md."
+                "Set it on each node before you store real data. For a cluster of 'raftctl up', stop it and add "
+                    + "--profile production to that command. See docs/reference/configuration.md."
             );
         }
     }

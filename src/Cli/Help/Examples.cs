@@ -6,10 +6,32 @@ internal static class Examples
     private static readonly Dictionary<string, string[]> _all = new(StringComparer.Ordinal)
     {
         [""] = ["raftctl up", "raftctl status", "raftctl put greeting hello", "raftctl get greeting"],
-        ["up"] = ["raftctl up", "raftctl up --replicas 2", "raftctl up --nodes 5 --data ./data --http-port 9001"],
+        ["up"] =
+        [
+            "raftctl up",
+            "raftctl up --profile production",
+            "raftctl up --replicas 2",
+            "raftctl up --nodes 5 --data ./data --http-port 9001",
+        ],
+        ["context"] =
+        [
+            "raftctl context add prod --endpoints https://10.0.0.1:8001 --ca certs/ca.crt --token-file admin-token",
+            "raftctl context use prod",
+        ],
+        ["context add"] =
+        [
+            "raftctl context add prod --endpoints https://10.0.0.1:8001 --ca certs/ca.crt --token-file admin-token",
+            "raftctl context add local --endpoints http://127.0.0.1:8001",
+        ],
+        ["context use"] = ["raftctl context use prod"],
+        ["context unset"] = ["raftctl context unset"],
+        ["context list"] = ["raftctl context list"],
+        ["context show"] = ["raftctl context show", "raftctl context show prod --json"],
+        ["context remove"] = ["raftctl context remove prod"],
         ["status"] =
         [
             "raftctl status",
+            "raftctl status --wide",
             "raftctl status --disk",
             "raftctl status --json --endpoints http://10.0.0.1:8001",
         ],
@@ -100,7 +122,12 @@ internal static class Examples
         ["table compare"] = ["raftctl table compare carts"],
         ["table placement"] = ["raftctl table placement carts", "raftctl table placement carts --wait"],
         ["table holders"] = ["raftctl table holders carts 42"],
-        ["row"] = ["raftctl row get users ada"],
+        ["row"] =
+        [
+            "raftctl row put users ada '{\"name\":\"Ada\"}'",
+            "raftctl row patch users ada '{\"logins\":2}'",
+            "raftctl row list users --where name:eq:Ada --where logins:ge:1",
+        ],
         ["row get"] = ["raftctl row get users ada"],
         ["row put"] = ["raftctl row put users ada '{\"name\":\"Ada\"}'"],
         ["row patch"] = ["raftctl row patch users ada '{\"logins\":2}'"],
@@ -229,7 +256,7 @@ internal static class Examples
         ["log"] = ["raftctl log verify --data ./data/n1"],
         ["log dump"] = ["raftctl log dump --data ./data/n1"],
         ["log verify"] = ["raftctl log verify --data ./data/n1"],
-        ["compact"] = ["raftctl compact", "raftctl compact --keep 1000", "raftctl compact --older 1h"],
+        ["compact"] = ["raftctl compact", "raftctl compact --older 1h", "raftctl compact --keep 48213"],
         ["doctor"] = ["raftctl doctor", "raftctl doctor --all", "raftctl doctor --json"],
         ["top"] = ["raftctl top", "raftctl top --minutes 1 --json"],
         ["bundle"] = ["raftctl bundle", "raftctl bundle -o report.tar.gz --lines 500"],

@@ -59,8 +59,9 @@ internal sealed class LiveReporter(Terminal terminal, ClusterLayout layout) : Up
         {
             var http = layout.Nodes[0].Http.GetLeftPart(UriPartial.Authority);
             parts.Add(Text.Empty);
-            parts.Add(new Markup($"[grey]Write:[/] curl -X PUT {http}/v1/kv/hello -d world"));
-            parts.Add(new Markup($"[grey]Read:[/]  curl {http}/v1/kv/hello"));
+            parts.Add(new Markup($"[grey]Console:[/] {Markup.Escape(layout.ConsoleUrl.AbsoluteUri)}"));
+            parts.Add(new Markup($"[grey]Write:[/]   curl -X PUT {http}/v1/kv/hello -d world"));
+            parts.Add(new Markup($"[grey]Read:[/]    curl {http}/v1/kv/hello"));
             parts.Add(new Markup("[grey]Kill a node (kill -9 PID) and watch. Ctrl-C stops all.[/]"));
         }
 

@@ -10,7 +10,9 @@ internal sealed class PlainReporter(Terminal terminal, ClusterLayout layout) : U
 {
     internal override async Task ReportAsync(ChannelReader<UpEvent> events)
     {
-        await terminal.Out.WriteLineAsync($"starting {layout.Nodes.Length} nodes, data in {layout.Folder}");
+        await terminal.Out.WriteLineAsync(
+            $"starting {Numbers.Of(layout.Nodes.Length, "node")}, data in {layout.Folder}"
+        );
         await foreach (var happened in events.ReadAllAsync())
         {
             if (happened is UpEvent.Ready ready)
@@ -26,6 +28,8 @@ internal sealed class PlainReporter(Terminal terminal, ClusterLayout layout) : U
                         )
                     );
                 }
+
+                await terminal.Out.WriteLineAsync($"console: {layout.ConsoleUrl}");
             }
 
             // Sentence returns null for an event that is not worth reporting.

@@ -43,6 +43,11 @@ internal static class UpCommand
             Description = "The cluster's site name, which identifies it to other clusters that share tables with it.",
             HelpName = "name",
         };
+        var profile = new Option<string?>("--profile")
+        {
+            Description = "The nodes' profile. With 'production', they reject what a production cluster would.",
+        };
+        profile.AcceptOnlyFromAmong("none", "production");
         var noRestart = new Option<bool>("--no-restart") { Description = "Does not restart a node that dies." };
         var logLevel = new Option<string>("--log-level")
         {
@@ -55,6 +60,7 @@ internal static class UpCommand
             nodes,
             replicas,
             data,
+            profile,
             http,
             peer,
             site,
@@ -105,6 +111,7 @@ internal static class UpCommand
                         context,
                         layoutOptions,
                         access,
+                        parsed.GetValue(profile),
                         parsed.GetRequiredValue(logLevel),
                         restarts: !parsed.GetValue(noRestart)
                     );
@@ -118,6 +125,7 @@ internal static class UpCommand
         CommandContext context,
         LayoutOptions layoutOptions,
         LocalAccess access,
+        string? profile,
         string logLevel,
         bool restarts
     )
@@ -127,11 +135,23 @@ internal static class UpCommand
             using var folderLock = FolderLock.Acquire(Path.GetFullPath(layoutOptions.Folder));
             var layout = ClusterLayout.Open(layoutOptions).WithReplicas(layoutOptions.Replicas);
             Ports.MustBeFree(layout);
-            var program = NodeProgram.Find() with { NodeArguments = access.ArgumentsOf(context.Parsed) };
+            var program = NodeProgram.Find() with
+            {
+                NodeArguments =
+                [
+                    .. access.ArgumentsOf(context.Parsed),
+                    .. (string[])(profile is null ? [] : ["--profile", profile]),
+                ],
+            };
             var token = access.OpenToken(context.Parsed);
             // Save only after all checks, so that a failed start leaves no layout that the next one would have to
             // match.
             layout.Save();
+            if (!context.Json)
+            {
+                WarnOfOtherContext(context.Terminal, layout);
+            }
+
             var events = Channel.CreateUnbounded<UpEvent>(new UnboundedChannelOptions { SingleReader = true });
             var reporting = Reporter(context, layout).ReportAsync(events.Reader);
             try
@@ -149,6 +169,29 @@ internal static class UpCommand
         catch (UpRejectedException rejected)
         {
             return context.Fail(ExitCodes.Local, "up-failed", rejected.Message);
+        }
+    }
+
+    /// <summary>Warns if the user's next command, such as a tutorial's, would change another cluster.</summary>
+    private static void WarnOfOtherContext(Terminal terminal, ClusterLayout layout)
+    {
+        try
+        {
+            var named = terminal.Variable(Target.ContextVariable)?.Trim();
+            var saved = named is null ? ContextFile.Current(terminal) : ContextFile.Read(terminal).Find(named);
+            var urls = layout.Nodes.Select(static node => node.Http.GetLeftPart(UriPartial.Authority)).ToList();
+            if (saved is not null && !saved.Endpoints.Any(urls.Contains))
+            {
+                var remedy = named is null ? "run 'raftctl context unset'" : "unset RAFT_CONTEXT";
+                terminal.Error.WriteLine(
+                    $"raftctl: other commands use the context {saved.Name}, and not this cluster. Give them "
+                        + $"--endpoints {urls[0]}, or {remedy}."
+                );
+            }
+        }
+        catch (IOException)
+        {
+            // This command needs no context. Those that do will say why the file can't be read.
         }
     }
 

@@ -71,6 +71,56 @@ public sealed class UpTests : IDisposable
         }
     }
 
+    [Fact, Long]
+    public async Task Up_passes_the_profile_and_names_its_console_and_another_context()
+    {
+        var (port, contexts) = (FreePorts.FindRow(2), Path.Combine(_folder, "contexts.json"));
+        await File.WriteAllTextAsync(
+            contexts,
+            """{"version":1,"current":"prod","contexts":[{"name":"prod","endpoints":["http://127.0.0.1:1"]}]}""",
+            Cancellation
+        );
+        var start = UpRun.Raftctl(
+            "up",
+            "-n",
+            "1",
+            "--profile",
+            "production",
+            "--data",
+            Path.Combine(_folder, "data"),
+            $"--http-port={port}",
+            $"--peer-port={port + 1}"
+        );
+        start.Environment["RAFTCTL_CONTEXTS"] = contexts;
+        start.RedirectStandardOutput = start.RedirectStandardError = true;
+        using var up = Process.Start(start)!;
+        try
+        {
+            var lines = new List<string>();
+            while (await up.StandardOutput.ReadLineAsync(Cancellation) is { } line and not "ready: n1 leads")
+            {
+                lines.Add(line);
+            }
+
+            Assert.StartsWith("starting 1 node,", lines[0], StringComparison.Ordinal);
+            Assert.Contains($"console: http://127.0.0.1:{port}/ui", lines);
+            Assert.Contains(
+                "use the context prod",
+                await up.StandardError.ReadLineAsync(Cancellation),
+                StringComparison.Ordinal
+            );
+            var url = new Uri($"http://127.0.0.1:{port}");
+            using var client = new RaftClusterClient(new RaftClusterOptions { Endpoints = [url] });
+            var report = await client.GetNodeReportAsync(url, TimeSpan.FromMinutes(1), Cancellation);
+            Assert.Equal("production", report.Options["profile"]);
+        }
+        finally
+        {
+            up.Kill(entireProcessTree: true);
+            await up.WaitForExitAsync(Cancellation);
+        }
+    }
+
     [Fact]
     public async Task A_taken_port_is_told_in_one_line_and_leaves_nothing_behind()
     {

@@ -11,13 +11,7 @@ namespace RaftCluster.Cli;
 internal static class RowCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
-        new(
-            "row",
-            "Reads and writes the JSON rows of a table.\n\n"
-                + "  raftctl row put users 1 '{\"name\":\"Ada\"}'\n"
-                + "  raftctl row patch users 1 '{\"email\":\"ada@example.com\"}'\n"
-                + "  raftctl row list users --where name:eq:Ada --where logins:ge:1"
-        )
+        new("row", "Reads and writes the JSON rows of a table.")
         {
             Get(terminal, globals),
             Put(terminal, globals),
