@@ -28,7 +28,7 @@ internal readonly record struct TableSharing(long Edition, long Since, ulong Bas
     /// <summary>Null unless this site made the definition's last change, and did so during a failover.</summary>
     public FailoverChange? OwnChange { get; init; }
 
-    /// <summary>The JSON of the changes of columns and quotas, which the sites unite; null for none.</summary>
+    /// <summary>The JSON of the changes of columns, quotas and sites, which the sites unite; null for none.</summary>
     public string? Changes { get; init; }
 }
 

@@ -73,6 +73,58 @@ public sealed class UnitedDefinitionsTests
         Assert.Empty((await eu.WarningsAsync()).Concat(await us.WarningsAsync()));
     }
 
+    /// <summary>If eu forces out us, which had taken over from it, both changes have the same edition.</summary>
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public async Task Sites_that_both_sides_add_are_kept(bool euIsLost, bool euHearsFirst)
+    {
+        await using var eu = await StartStrictAsync("eu");
+        await using var us = await StartStrictAsync("us");
+        await ShareAsync(Two, eu, us);
+        if (!euIsLost)
+        {
+            await RunAsync(us, "site failover eu --yes");
+        }
+
+        await SeparateAsync(eu, us);
+        await (
+            euIsLost ? RunAsync(us, "site failover eu --force --yes") : RunAsync(eu, "site failover us --force --yes")
+        );
+        await eu.WriteAsync("PUT", Table, Three);
+        await us.WriteAsync("PUT", Table, Three.Replace("ap", "sa", StringComparison.Ordinal));
+
+        var (first, second) = euHearsFirst ? (eu, us) : (us, eu);
+        await first.WriteAsync("PUT", $"/v1/sites/{OwnOf(second).Name}", UrlsOf(second));
+        await UntilAsync(async () => (await SitesAsync(first)).Split(' ').Length == 4);
+        await LinkAsync(eu, us);
+
+        var sites = await SitesAsync(first);
+        await UntilAsync(async () => await SitesAsync(second) == sites);
+        Assert.Equal(["ap", "eu", "sa", "us"], sites.Split(' ').Order(StringComparer.Ordinal));
+        Assert.Empty((await eu.WarningsAsync()).Concat(await us.WarningsAsync()));
+    }
+
+    [Fact]
+    public async Task Site_that_the_lost_owner_has_removed_stays_removed()
+    {
+        await using var eu = await StartStrictAsync("eu");
+        await using var us = await StartStrictAsync("us");
+        await using var ap = await StartStrictAsync("ap");
+        await ShareAsync(Three, eu, us, ap);
+        await Task.WhenAll(SeparateAsync(eu, us), SeparateAsync(eu, ap));
+        await eu.WriteAsync("PUT", Table, Two);
+        await RunAsync(us, "site failover eu --force --yes");
+        await us.WriteAsync("PUT", Table, Three.Replace("\"ap\"", "\"ap\",\"sa\"", StringComparison.Ordinal));
+        await UntilAsync(async () => await SitesAsync(ap) == "eu us ap sa");
+
+        await LinkAsync(eu, us);
+
+        await UntilAsync(async () => await SitesAsync(eu) != "eu us" && await SitesAsync(ap) == "");
+        Assert.Equal(("eu us sa", "eu us sa"), (await SitesAsync(eu), await SitesAsync(us)));
+    }
+
     [Theory, Long]
     [InlineData(0, 1, 2)]
     [InlineData(1, 2, 0)]

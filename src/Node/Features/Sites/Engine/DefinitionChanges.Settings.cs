@@ -141,6 +141,7 @@ internal sealed partial class DefinitionChanges
             [MaxRows or MaxBytes] => change.Value == "" || LimitOf(change.Value) is not null,
             [var part, var name] when part + Separator == Exists => IsPresent(change.Value)
                 || ColumnOf(change.Value).Name == name,
+            [var part, _] when part + Separator == Site => change.Value is Listed or Removed,
             [_, var name] => change.Value == "" || ColumnOf(change.Value).Name == name,
             _ => true,
         };

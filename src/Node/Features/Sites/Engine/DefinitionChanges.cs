@@ -7,9 +7,9 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// The changes that sites have made to a shared table's columns and quotas. Each setting is a multi-value register: it
-/// keeps the values that no later change has replaced. So <see cref="With"/> is commutative, associative and
-/// idempotent, and sites that have received the same changes have the same definition.
+/// The changes that sites have made to a shared table's columns, quotas and sites. Each setting is a multi-value
+/// register: it keeps the values that no later change has replaced. So <see cref="With"/> is commutative, associative
+/// and idempotent, and sites that have received the same changes have the same definition.
 /// <c>DefinitionChanges.Settings.cs</c> translates between settings and definitions.
 /// </summary>
 /// <remarks>

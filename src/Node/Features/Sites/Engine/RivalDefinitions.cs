@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// <summary>
 /// After a forced failover, two sites may both have changed a table's definition as its owner. The higher edition wins.
 /// This class finds when the active site must raise its edition for that, and reports the definition that loses.
-/// From state version 10 on at all sites, that concerns only the list of sites: see <see cref="UnitedDefinitions"/>.
+/// From state version 10 on at all sites, that concerns only the first site: see <see cref="UnitedDefinitions"/>.
 /// </summary>
 internal sealed partial class RivalDefinitions(LocalSite local, ILogger log)
 {
@@ -60,7 +60,10 @@ internal sealed partial class RivalDefinitions(LocalSite local, ILogger log)
     {
         if (
             table is not { Definition: var current }
-            || (SitesDefinition.IsSameShape(current, next) && current.Sites.SequenceEqual(next.Sites))
+            || (
+                SitesDefinition.IsSameShape(current, next)
+                && DefinitionChanges.Of(next).Explain(current.Sites, next.Sites)
+            )
         )
         {
             return;

@@ -425,6 +425,14 @@ internal static class SharingChange
             sharing = sharing with { Changes = DefinitionChanges.Of(before).Record(before, after, self.Id).ToText() };
         }
 
+        // A new site has yet to report its release, and has made no concurrent change.
+        var stayingFormat = PageFormats.OfAll(rows, before.Sites.Intersect(after.Sites));
+        if (!hasSameSites && (PageFeatures.Of(stayingFormat).UnitedDefinitions || sharing.Changes is not null))
+        {
+            var changes = DefinitionChanges.Parse(sharing.Changes).RecordSites(before.Sites, after.Sites, self.Id);
+            sharing = sharing with { Changes = changes.ToText() };
+        }
+
         after = after with { Sharing = sharing };
         return null;
     }

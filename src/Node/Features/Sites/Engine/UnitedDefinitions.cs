@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 
@@ -5,8 +6,8 @@ namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
 /// Gives a table the <see cref="DefinitionChanges"/> of another site. What those don't cover is left to the editions
-/// (<see cref="DefinitionChooser"/>): the list of sites, and the changes that were made while a site had an older
-/// release.
+/// (<see cref="DefinitionChooser"/>): the order of the sites, a site that leaves, and the changes that were made while
+/// a site had an older release.
 /// </summary>
 internal sealed class UnitedDefinitions(LocalSite local)
 {
@@ -59,7 +60,19 @@ internal sealed class UnitedDefinitions(LocalSite local)
             throw new LinkException(LinkReason.Definition, ShareAdvice.OfContradiction(table.Name, fault, owner));
         }
 
-        var isNews = united.Sharing.Changes != here.Sharing.Changes;
+        if (
+            isSameTable
+            && UniteSites(union, (united, own), (there, theirs)) is { } sites
+            && RemoteDefinitions.Validate(table.Name, united with { Sites = sites }, self.Name, head.Site.Name) is null
+        )
+        {
+            // Both sites compute this edition. It is later than both, and does not look as if it overruled either.
+            var edition = here.Sharing.Edition + remote.Sharing.Edition;
+            united = united with { Sites = sites, Sharing = united.Sharing with { Edition = edition } };
+            there = there with { Sites = sites, Sharing = there.Sharing with { Edition = edition } };
+        }
+
+        var isNews = united.Sharing != here.Sharing;
         return (isNews ? await local.DefineAsync(table.Name, table, united, stop) : table, there);
 
         // A site may have a column of that name from another source, which the union must not replace.
@@ -130,6 +143,33 @@ internal sealed class UnitedDefinitions(LocalSite local)
         return former.SequenceEqual(here.FormerColumns)
             ? table
             : await local.DefineAsync(table.Name, table, here with { FormerColumns = former }, stop);
+    }
+
+    /// <summary>
+    /// The sites of the later edition, with the additions and removals that it lacks. Null if the editions decide.
+    /// </summary>
+    private static ImmutableArray<string>? UniteSites(
+        DefinitionChanges union,
+        params (TableDefinition Table, DefinitionChanges Known)[] sides
+    )
+    {
+        var (one, other) = (sides[0].Table, sides[1].Table);
+        if (
+            one.Sites[0] != other.Sites[0]
+            || one.Sites.SequenceEqual(other.Sites)
+            || !SitesDefinition.IsSameShape(one, other)
+        )
+        {
+            return null;
+        }
+
+        // If the editions are equal, both sites must choose the same list.
+        var latest = Math.Max(one.Sharing.Edition, other.Sharing.Edition);
+        return sides
+            .Where(side => side.Table.Sharing.Edition == latest)
+            .OrderBy(static side => string.Join(' ', side.Table.Sites), StringComparer.Ordinal)
+            .Select(side => union.CompleteSites(side.Table.Sites, side.Known))
+            .FirstOrDefault(static sites => sites is not null);
     }
 
     private static bool BothUnite(OwnSite self, PageHead head) =>
