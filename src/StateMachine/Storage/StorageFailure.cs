@@ -2,11 +2,25 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Classifies RocksDB's errors by their messages.</summary>
+/// <summary>Classifies the errors of a store. The name of its directory never affects the result.</summary>
 internal static class StorageFailure
 {
+    // RocksDB's C API returns only text. These are the beginnings of its subcodes, its operations and the system's
+    // messages. The first row that matches decides.
+    private static readonly (string Start, StorageFault Fault)[] _causes =
+    [
+        ("Too many open files", StorageFault.OpenFiles),
+        ("lock hold by", StorageFault.Locked),
+        ("While lock file", StorageFault.Locked),
+        ("Failed to create lock file", StorageFault.Locked),
+        ("No space left", StorageFault.DiskFull),
+        ("Disk quota exceeded", StorageFault.DiskFull),
+        ("Disc quota exceeded", StorageFault.DiskFull),
+        ("Quota exceeded", StorageFault.DiskFull),
+    ];
+
     public static StorageException From(string folder, RocksException failure) =>
-        new(folder, FaultOf(failure.Message), failure.Message.ReplaceLineEndings(" "), failure);
+        new(folder, FaultOf(folder, failure.Message), failure.Message.ReplaceLineEndings(" "), failure);
 
     /// <summary>
     /// Classifies an error on opening. A missing file counts as corruption, because the store's other files refer to
@@ -15,49 +29,38 @@ internal static class StorageFailure
     public static StorageException FromOpening(string folder, RocksException failure)
     {
         var classified = From(folder, failure);
-        return
-            classified.Fault == StorageFault.Disk && failure.Message.Contains("No such file", StringComparison.Ordinal)
+        return classified.Fault == StorageFault.Disk && HasPart(folder, failure.Message, "No such file")
             ? new StorageException(folder, StorageFault.Corrupt, failure.Message.ReplaceLineEndings(" "), failure)
             : classified;
     }
 
     /// <summary>Classifies an error of a file in the store's folder that RocksDB does not manage.</summary>
     public static StorageException FromFile(string folder, Exception failure) =>
-        new(
-            folder,
-            IsFullOnWindows(failure) ? StorageFault.DiskFull : FaultOf(failure.Message),
-            failure.Message,
-            failure
-        );
+        new(folder, DiskErrors.FaultOf(failure.HResult), failure.Message, failure);
 
-    // ERROR_HANDLE_DISK_FULL and ERROR_DISK_FULL.
-    private static bool IsFullOnWindows(Exception failure) => (uint)failure.HResult is 0x80070027 or 0x80070070;
+    /// <summary>Whether RocksDB or the file system has rejected an option, such as direct reads.</summary>
+    public static bool IsUnsupported(string folder, RocksException failure) =>
+        HasPart(folder, failure.Message, "Invalid argument")
+        || WithoutPath(folder, failure.Message).Contains("not supported", StringComparison.OrdinalIgnoreCase);
 
-    private static StorageFault FaultOf(string message)
+    internal static StorageFault FaultOf(string folder, string message)
     {
-        if (message.Contains("Too many open files", StringComparison.OrdinalIgnoreCase))
+        foreach (var (start, fault) in _causes)
         {
-            return StorageFault.OpenFiles;
-        }
-
-        if (
-            message.Contains("lock hold by", StringComparison.OrdinalIgnoreCase)
-            || message.Contains("While lock file", StringComparison.OrdinalIgnoreCase)
-            || message.StartsWith("IO error: Failed to create lock file", StringComparison.Ordinal)
-        )
-        {
-            return StorageFault.Locked;
-        }
-
-        if (
-            message.Contains("No space left", StringComparison.OrdinalIgnoreCase)
-            || message.Contains("NoSpace", StringComparison.OrdinalIgnoreCase)
-            || message.Contains("quota exceeded", StringComparison.OrdinalIgnoreCase)
-        )
-        {
-            return StorageFault.DiskFull;
+            if (HasPart(folder, message, start))
+            {
+                return fault;
+            }
         }
 
         return message.StartsWith("Corruption", StringComparison.Ordinal) ? StorageFault.Corrupt : StorageFault.Disk;
     }
+
+    // A message has the form "STATUS: SUBCODE: OPERATION: PATH: SYSTEM'S MESSAGE", and may quote another such message.
+    private static bool HasPart(string folder, string message, string start) =>
+        WithoutPath(folder, message).Contains($": {start}", StringComparison.Ordinal)
+        || message.StartsWith(start, StringComparison.Ordinal);
+
+    private static string WithoutPath(string folder, string message) =>
+        message.Replace(folder, "", StringComparison.Ordinal);
 }

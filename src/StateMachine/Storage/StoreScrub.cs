@@ -26,7 +26,7 @@ public sealed unsafe class StoreScrub(long stepBytes)
             using var rocks = Open(folder);
             return TryVerifyAtOnce(rocks) || ReadOn(rocks);
         }
-        catch (RocksException failure) when (_bypassesPageCache && IsUnsupported(failure.Message))
+        catch (RocksException failure) when (_bypassesPageCache && StorageFailure.IsUnsupported(folder, failure))
         {
             // Some file systems have no direct reads.
             _bypassesPageCache = false;
@@ -37,10 +37,6 @@ public sealed unsafe class StoreScrub(long stepBytes)
             throw StorageFailure.FromOpening(folder, failure);
         }
     }
-
-    private static bool IsUnsupported(string error) =>
-        error.Contains("Invalid argument", StringComparison.Ordinal)
-        || error.Contains("not supported", StringComparison.OrdinalIgnoreCase);
 
     private RocksFolder Open(string folder)
     {

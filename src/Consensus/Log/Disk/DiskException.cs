@@ -6,14 +6,6 @@ namespace RaftCluster.Node.Consensus.Log.Disk;
 /// <summary>The disk reported an error. Its content is now unknown, so the operation is never retried.</summary>
 internal sealed class DiskException : IOException
 {
-    private const int OutOfSpace = 28;
-    private const int SystemFileLimit = 23;
-    private const int ProcessFileLimit = 24;
-    private const int LinuxQuota = 122;
-    private const int AppleQuota = 69;
-    private const int WindowsHandleDiskFull = unchecked((int)0x80070027);
-    private const int WindowsDiskFull = unchecked((int)0x80070070);
-
     public DiskException(string operation, string path, long? offset, int error, string text)
         : base(
             PinnedDirectory.Describe(
@@ -23,10 +15,8 @@ internal sealed class DiskException : IOException
             )
         )
     {
-        IsFull = OperatingSystem.IsWindows()
-            ? error is WindowsDiskFull or WindowsHandleDiskFull
-            : error == OutOfSpace || error == (OperatingSystem.IsLinux() ? LinuxQuota : AppleQuota);
-        IsOutOfFileHandles = !OperatingSystem.IsWindows() && error is (SystemFileLimit or ProcessFileLimit);
+        IsFull = DiskErrors.FaultOf(error) == StorageFault.DiskFull;
+        IsOutOfFileHandles = DiskErrors.FaultOf(error) == StorageFault.OpenFiles;
     }
 
     public bool IsFull { get; }
