@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Log;
 
@@ -6,8 +7,9 @@ namespace RaftCluster.Node.Consensus.Log;
 internal readonly record struct FoundRecord(string File, ulong Salt, long Offset, LogRecord Header);
 
 /// <summary>
-/// The intact records of a log that may be damaged. Each record has its own checksum, index and term, so this reads on
-/// behind damage, where <see cref="LogRecovery"/> stops. It changes nothing.
+/// The intact records of a log that may be corrupt. Each record has its own checksum, index and term, so this reads on
+/// after corruption, where <see cref="LogRecovery"/> stops. It changes nothing. <see cref="LogRemainsCases"/> has the
+/// rules.
 /// </summary>
 internal sealed class LogRemains
 {
@@ -24,7 +26,7 @@ internal sealed class LogRemains
     /// <summary>The index after which the log begins; null if no segment can be read.</summary>
     public long? Base { get; private set; }
 
-    /// <summary>Whether <see cref="Last"/> is the log's end: no damage follows it.</summary>
+    /// <summary>Whether <see cref="Last"/> is the log's end: no corruption follows it.</summary>
     public bool HasEnd => _end is not null;
 
     /// <param name="found">Gets each intact record, also one that a later record has replaced.</param>
@@ -38,20 +40,27 @@ internal sealed class LogRemains
         var headers = paths.ConvertAll(path => LogFolder.HeaderOf(disk, path));
         for (var at = 0; at < paths.Count; at++)
         {
-            var before = (remains.Last, remains._end);
-            remains._end = null;
-            if (headers[at] is { } header)
+            var header = headers[at];
+            ScannedSegment scanned = default;
+            if (header is not null)
             {
                 using var file = disk.Open(paths[at], DiskOpen.Read);
-                var next = headers.ElementAtOrDefault(at + 1);
-                remains.ReadSegment(file, header, next?.PreviousSalt == header.Salt ? next?.PreviousEnd : null);
-
-                // The empty log of a node that waits for a rebuild says nothing of the segments that were put back.
-                if (at > 0 && header.Sequence == LogFolder.FirstOfLog(header.Sequence) && remains.Last.Index == 0)
-                {
-                    (remains.Last, remains._end) = before;
-                }
+                scanned = remains.Scan(file, header.Value, headers.ElementAtOrDefault(at + 1));
             }
+
+            var action = LogRemainsCases.AfterSegment(
+                hasHeader: header is not null,
+                isEmptyLaterLog: at > 0 && scanned is { StartsLog: true, Last.Index: 0 },
+                scanned.EndsInCorruption
+            );
+            (remains.Last, remains._end) = action switch
+            {
+                SegmentAction.TakeEnd => (scanned.Last, (SyncedUpTo?)scanned.End),
+                SegmentAction.TakeLastAndForgetEnd => (scanned.Last, null),
+                SegmentAction.ForgetEnd => (remains.Last, null),
+                SegmentAction.Ignore => (remains.Last, remains._end),
+                _ => throw Expect.Unhandled(action),
+            };
         }
 
         return remains;
@@ -61,32 +70,45 @@ internal sealed class LogRemains
     public bool Reaches(SyncedUpTo synced) =>
         _end is { } end && (end.Sequence > synced.Sequence || (end.Salt == synced.Salt && end.End >= synced.End));
 
-    private void ReadSegment(IDiskFile file, SegmentHeader header, long? sealedAt)
+    /// <summary>Reports a segment's intact entries, and updates <see cref="Base"/>.</summary>
+    private ScannedSegment Scan(IDiskFile file, SegmentHeader header, SegmentHeader? next)
     {
         Base = header.IsReset ? header.BaseIndex : Base ?? header.BaseIndex;
-        Last = (header.BaseTerm, header.BaseIndex);
+        var sealedAt = next?.PreviousSalt == header.Salt ? next?.PreviousEnd : null;
+        var limit = sealedAt ?? file.Length;
         var scan = new SegmentScan(file, header.Salt);
-        var (offset, limit, isInDamage) = ((long)SegmentHeader.RecordsBegin, sealedAt ?? file.Length, false);
+        var last = (header.BaseTerm, header.BaseIndex);
+        long offset = SegmentHeader.RecordsBegin;
+        var isInCorruption = false;
+        var isSyncedLater = () => scan.ClassifyTail(offset) == TailKind.Damaged;
         while (offset < limit)
         {
-            if (scan.TryRead(offset, out var record) && record.Kind <= (byte)LogEntryKind.Configuration)
-            {
-                _found?.Invoke(new FoundRecord(file.Path, header.Salt, offset, record));
-                (Last, isInDamage) = ((record.Term, record.Index), false);
-                Base = Math.Min(Base.Value, record.Index - 1);
-                offset += record.Size;
-            }
-            else if (isInDamage || sealedAt is not null || scan.ClassifyTail(offset) == TailKind.Damaged)
-            {
-                isInDamage = true;
-                offset += Alignment;
-            }
-            else
+            var isEntry = scan.TryRead(offset, out var record) && record.Kind <= (byte)LogEntryKind.Configuration;
+            var action = LogRemainsCases.AtOffset(isEntry, isInCorruption, sealedAt is not null, isSyncedLater);
+            if (action == OffsetAction.Stop)
             {
                 break;
             }
+
+            if (action == OffsetAction.TakeEntry)
+            {
+                _found?.Invoke(new FoundRecord(file.Path, header.Salt, offset, record));
+                last = (record.Term, record.Index);
+                Base = Math.Min(Base.Value, record.Index - 1);
+            }
+
+            isInCorruption = action == OffsetAction.SkipCorruption;
+            offset += isInCorruption ? Alignment : record.Size;
         }
 
-        _end = isInDamage ? null : new SyncedUpTo(header.Sequence, header.Salt, offset);
+        var startsLog = header.Sequence == LogFolder.FirstOfLog(header.Sequence);
+        return new(startsLog, last, new SyncedUpTo(header.Sequence, header.Salt, offset), isInCorruption);
     }
+
+    private readonly record struct ScannedSegment(
+        bool StartsLog,
+        (long Term, long Index) Last,
+        SyncedUpTo End,
+        bool EndsInCorruption
+    );
 }
