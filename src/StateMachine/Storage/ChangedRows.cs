@@ -4,8 +4,8 @@ namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
 /// Finds the old versions of a range's rows for a recent revision. It collects from the change log which rows have
-/// changed since, and looks each up in the history. The cost depends on the writes since that revision, not on the size
-/// of the history.
+/// changed since. A row's first change names the version that is wanted, so one lookup finds it, however often the row
+/// was rewritten. The cost depends on the writes since that revision, not on the size of the history.
 /// </summary>
 internal sealed class ChangedRows : IPastRows
 {
@@ -15,70 +15,70 @@ internal sealed class ChangedRows : IPastRows
     /// <summary>Passing over a step of an index's sweep costs about as much as reading this many changes.</summary>
     private const int ChangesPerSweepStep = 8;
 
+    private static readonly Comparer<FirstChange> _byKey = Comparer<FirstChange>.Create(
+        static (one, other) => one.Key.AsSpan().SequenceCompareTo(other.Key)
+    );
+
     private readonly HistoryLookup _history;
 
-    // The keys of the changed rows, with their table, in the order of the scan.
-    private readonly List<ReadOnlyMemory<byte>> _rowKeys;
-    private readonly long _revision;
+    // The changed rows, in the order of the scan.
+    private readonly List<FirstChange> _rows;
     private readonly bool _descending;
+
+    // The positions of NextBefore and of FirstChangeOf.
     private int _index = -1;
+    private int _asked;
 
     /// <summary>Opens the iterator on a part of the result of <see cref="TryFindKeys"/>.</summary>
-    public ChangedRows(
-        ReadView view,
-        List<ReadOnlyMemory<byte>> rowKeys,
-        byte[] from,
-        byte[] to,
-        long revision,
-        bool descending
-    )
+    public ChangedRows(ReadView view, List<FirstChange> rows, byte[] from, byte[] to, bool descending)
     {
-        _history = new HistoryLookup(view, end: HistoryKey.Bounds(from, to).To);
-        _rowKeys = rowKeys[IndexOf(from)..IndexOf(to)];
-        _revision = revision;
+        _history = new HistoryLookup(view);
+        _rows = rows[IndexOf(from)..IndexOf(to)];
         _descending = descending;
         if (descending)
         {
-            _rowKeys.Reverse();
+            _rows.Reverse();
         }
 
-        int IndexOf(byte[] bound) => rowKeys.BinarySearch(bound, KeysByBytes.Instance) is var at && at < 0 ? ~at : at;
+        int IndexOf(byte[] bound) => rows.BinarySearch(new(bound, 0, 0), _byKey) is var at && at < 0 ? ~at : at;
     }
 
-    public ReadOnlySpan<byte> StoredKey => _rowKeys[_index].Span;
+    public ReadOnlySpan<byte> StoredKey => _rows[_index].Key;
 
     public ReadOnlySpan<byte> Value => _history.Value;
 
     /// <summary>
-    /// Finds the keys of the changed rows, in order; null if too much has changed since the revision, or if part of the
+    /// Finds the changed rows, in key order; null if too much has changed since the revision, or if part of the
     /// range was cleared. The caller then scans the history instead.
     /// </summary>
     /// <param name="from">The first row key, which is a key with its table in front.</param>
     /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">The revision whose versions are wanted.</param>
     /// <param name="skipsStale">Whether the range is of index entries, and stale ones may be left out.</param>
-    public static List<ReadOnlyMemory<byte>>? TryFindKeys(
-        ReadView view,
-        ReadOnlySpan<byte> from,
-        ReadOnlySpan<byte> to,
-        long revision,
-        bool skipsStale
-    )
+    public static List<FirstChange>? TryFindKeys(ReadView view, byte[] from, byte[] to, long revision, bool skipsStale)
     {
         if (view.Position.Revision - revision > MaxChanges || revision < view.Database.RecentFrom)
         {
             return null;
         }
 
-        var found = new HashSet<ReadOnlyMemory<byte>>(KeysByBytes.Instance);
-        if (!TryCollect(view, from, to, revision, skipsStale, found))
+        // A search that leaves out stale entries is not complete, so it shares nothing with the others.
+        var cache = skipsStale ? null : view.Database.ChangedKeys;
+        var earlier = cache?.Find(view, from, to, revision);
+        var start = earlier is null
+            ? new ChangedKeys(from, to, revision, UpTo: revision, ChangesRead: 0, Rows: [])
+            : earlier with
+            {
+                From = from,
+                To = to,
+            };
+        if (TryCollect(view, start, skipsStale) is not { } found)
         {
             return null;
         }
 
-        var rowKeys = new List<ReadOnlyMemory<byte>>(found);
-        rowKeys.Sort(KeysByBytes.Instance);
-        return rowKeys;
+        cache?.Keep(found, earlier);
+        return found.Rows;
     }
 
     /// <summary>
@@ -88,20 +88,17 @@ internal sealed class ChangedRows : IPastRows
     /// <returns>False if there is none. There may still be one before a later bound.</returns>
     public bool NextBefore(ReadOnlySpan<byte> bound)
     {
-        while (_index + 1 < _rowKeys.Count)
+        while (_index + 1 < _rows.Count)
         {
-            var rowKey = _rowKeys[_index + 1].Span;
-            // The order is negative for a key before the bound, in the scan's direction. Stop at a key beyond the
-            // bound. Skip the bound's own key, because the caller handles that row.
-            var order = bound.IsEmpty ? -1 : rowKey.SequenceCompareTo(bound) * (_descending ? -1 : 1);
+            // Stop at a key beyond the bound. Skip the bound's own key, because the caller handles that row.
+            var order = bound.IsEmpty ? -1 : OrderOf(_index + 1, bound);
             if (order > 0)
             {
                 return false;
             }
 
-            _index++;
-            // A changed row that is not among the current ones has been removed, so it has no current version.
-            if (order < 0 && _history.FindAt(rowKey, current: RowMetadata.None, _revision))
+            var row = _rows[++_index];
+            if (order < 0 && _history.FindReplaced(row.Key, row.Written, row.ReplacedAt))
             {
                 return true;
             }
@@ -110,37 +107,45 @@ internal sealed class ChangedRows : IPastRows
         return false;
     }
 
+    /// <inheritdoc/>
+    public FirstChange? FirstChangeOf(ReadOnlySpan<byte> rowKey)
+    {
+        while (_asked < _rows.Count && OrderOf(_asked, rowKey) < 0)
+        {
+            _asked++;
+        }
+
+        return _asked < _rows.Count && OrderOf(_asked, rowKey) == 0 ? _rows[_asked] : null;
+    }
+
     public void Dispose() => _history.Dispose();
 
-    /// <summary>
-    /// Adds the keys of the rows in the range that existed at the revision and have changed since. Returns false if the
-    /// history must be scanned instead.
-    /// </summary>
-    private static bool TryCollect(
-        ReadView view,
-        ReadOnlySpan<byte> from,
-        ReadOnlySpan<byte> to,
-        long revision,
-        bool skipsStale,
-        HashSet<ReadOnlyMemory<byte>> found
-    )
+    /// <summary>Negative if a changed row comes before a key, in the scan's direction.</summary>
+    private int OrderOf(int index, ReadOnlySpan<byte> rowKey) =>
+        _rows[index].Key.AsSpan().SequenceCompareTo(rowKey) * (_descending ? -1 : 1);
+
+    /// <summary>Continues a search to the end of the change log; null if the history must be scanned instead.</summary>
+    private static ChangedKeys? TryCollect(ReadView view, ChangedKeys known, bool skipsStale)
     {
+        var (from, to, revision, upTo) = (known.From, known.To, known.Revision, known.UpTo);
+        List<FirstChange> found = [];
+
         // The change log's keys are revisions. Read it from the next revision to its end.
         Span<byte> firstRevision = stackalloc byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64BigEndian(firstRevision, revision + 1);
+        BinaryPrimitives.WriteInt64BigEndian(firstRevision, upTo + 1);
         var rowKey = new byte[RowKey.UsualLength];
-        var foundBySpan = found.GetAlternateLookup<ReadOnlySpan<byte>>();
-        var changesLeft = MaxChanges;
+        var changesLeft = MaxChanges - known.ChangesRead;
         using var cursor = view.OpenCursor(Family.Changes, firstRevision, []);
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
+            upTo = BinaryPrimitives.ReadInt64BigEndian(cursor.Key);
             var changes = new ChangeReader(cursor.Value);
             var isSkipped = skipsStale && IsSweepStep(changes);
             changesLeft -= isSkipped ? ChangesPerSweepStep : (int)Math.Min(changes.Count, MaxChanges + 1);
             if (changesLeft < 0)
             {
                 view.Database.RecentFrom = revision + 1;
-                return false;
+                return null;
             }
 
             while (!isSkipped && changes.Next())
@@ -150,7 +155,7 @@ internal sealed class ChangedRows : IPastRows
                     // A clear names a range and not its rows, so the change log does not tell which rows it removed.
                     if (Overlaps(changes, from, to))
                     {
-                        return false;
+                        return null;
                     }
 
                     // Later sweeps may remove entries that were not yet stale at the revision.
@@ -160,16 +165,28 @@ internal sealed class ChangedRows : IPastRows
 
                 var length = RowKey.Write(ref rowKey, changes.Table, changes.Key);
                 var changed = rowKey.AsSpan(0, length);
-                // Previous is the revision of the version that this change replaced; 0 if it created the row.
+                // Previous is the revision of the version that this change replaced; 0 if it created the row. So only
+                // a row's first change passes this test.
                 var existedAtRevision = changes.Previous > 0 && changes.Previous <= revision;
                 if (existedAtRevision && changed.SequenceCompareTo(from) >= 0 && changed.SequenceCompareTo(to) < 0)
                 {
-                    foundBySpan.Add(changed);
+                    found.Add(new FirstChange(changed.ToArray(), changes.Previous, upTo));
                 }
             }
         }
 
-        return true;
+        if (found.Count > 0)
+        {
+            found.AddRange(known.Rows);
+            found.Sort(_byKey);
+        }
+
+        return known with
+        {
+            UpTo = upTo,
+            ChangesRead = MaxChanges - changesLeft,
+            Rows = found.Count > 0 ? found : known.Rows,
+        };
     }
 
     /// <summary>Whether a revision removes stale index entries. Any other changes a row before its entries.</summary>

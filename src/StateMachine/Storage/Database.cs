@@ -78,6 +78,8 @@ internal sealed unsafe partial class Database
 
     public RowGaps Gaps { get; } = new();
 
+    public ChangedKeysCache ChangedKeys { get; } = new();
+
     /// <summary>Revisions before this one are known to be too old for <see cref="ChangedRows"/>. Only a hint.</summary>
     public long RecentFrom { get; set; }
 

@@ -87,9 +87,17 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
             return false;
         }
 
-        // Most readers are one version behind, and so need no cursor.
+        // Most readers are one version behind, and so need no cursor. Nor does a row that is too young to have a
+        // version in the History family.
         var version = current;
-        if (StepBack(rowKey, ref version, revision, maxSteps: 1))
+        if (
+            StepBack(
+                rowKey,
+                ref version,
+                revision,
+                maxSteps: current.Version <= FormerVersions.Stride ? int.MaxValue : 1
+            )
+        )
         {
             return true;
         }

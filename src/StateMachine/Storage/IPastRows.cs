@@ -22,4 +22,8 @@ internal interface IPastRows : IDisposable
     /// <param name="bound">A current row's key, with its table; empty for none. Bounds must not move backwards.</param>
     /// <returns>False when there is none; there may be one before a later bound.</returns>
     bool NextBefore(ReadOnlySpan<byte> bound);
+
+    /// <summary>The first change of a current row after the revision; null if that is not known.</summary>
+    /// <param name="rowKey">The row's key, with its table. Keys must not move backwards.</param>
+    FirstChange? FirstChangeOf(ReadOnlySpan<byte> rowKey) => null;
 }

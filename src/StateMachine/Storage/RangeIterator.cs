@@ -168,7 +168,12 @@ internal sealed class RangeIterator : IDisposable
             // The row was written after the revision. If it existed then, look up the version that it had.
             var current = RowRecord.Read(CurrentRecord).Metadata;
             _usesEarlierVersion =
-                current.Created <= _revision && _earlierVersions.FindAt(CurrentKey, current, _revision);
+                current.Created <= _revision
+                && (
+                    _removedRows!.FirstChangeOf(CurrentKey) is { } change
+                        ? _earlierVersions.FindReplaced(CurrentKey, change.Written, change.ReplacedAt)
+                        : _earlierVersions.FindAt(CurrentKey, current, _revision)
+                );
             if (_usesEarlierVersion)
             {
                 break;

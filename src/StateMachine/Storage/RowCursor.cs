@@ -22,7 +22,7 @@ internal sealed class RowCursor(ReadView view, byte[] from, byte[] to, long revi
     private List<(byte[] From, byte[] To)>? _parts;
     private RangeIterator? _part;
     private int _opened;
-    private List<ReadOnlyMemory<byte>>? _changedKeys;
+    private List<FirstChange>? _changedKeys;
 
     // A gap that this scan finds may contain those that it has jumped over.
     private bool _hasSkippedStale;
@@ -175,5 +175,5 @@ internal sealed class RowCursor(ReadView view, byte[] from, byte[] to, long revi
     private IPastRows OpenRemovedRows(byte[] start, byte[] end) =>
         _changedKeys is null
             ? new HistoryIterator(view, start, end, revision, descending)
-            : new ChangedRows(view, _changedKeys, start, end, revision, descending);
+            : new ChangedRows(view, _changedKeys, start, end, descending);
 }

@@ -1,0 +1,96 @@
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
+using static RaftCluster.Tests.StateMachine.Entries;
+
+namespace RaftCluster.Tests.StateMachine;
+
+/// <summary>The pages of a list at an old revision read each later change once.</summary>
+public sealed class OldPagesTests : IDisposable
+{
+    private const int Unrelated = 300;
+
+    private static readonly string[] _keys = [.. Enumerable.Range(0, 100).Select(static row => $"k{row:d2}")];
+
+    private readonly TemporaryFolder _folder = new();
+    private readonly RowStore _store;
+    private readonly long _old;
+
+    public OldPagesTests()
+    {
+        _store = RowStore.Open(_folder.Path, new RowStoreOptions { IndexesInBackground = false });
+        _store.Do([.. _keys.Select(static key => Put(key))]);
+        _old = _store.Applied.Revision;
+    }
+
+    public void Dispose()
+    {
+        _store.Dispose();
+        _folder.Dispose();
+    }
+
+    [Fact]
+    public void Later_page_does_not_read_unrelated_writes_again()
+    {
+        WriteElsewhere();
+
+        Assert.InRange(StepsOfPage("k00", _old), Unrelated - 1, 2 * Unrelated);
+        _store.Do(Delete("k15"));
+        Assert.InRange(StepsOfPage("k10", _old), 0, 40);
+    }
+
+    [Fact]
+    public void Page_does_not_search_the_versions_of_rewritten_rows()
+    {
+        for (var round = 0; round < 10; round++)
+        {
+            _store.Do([.. _keys.Select(key => Put(key, $"round {round}"))]);
+        }
+
+        _store.Flush();
+        StepsOfPage("k00", _old);
+
+        Assert.InRange(StepsOfPage("k10", _old), 0, StepsOfPage("k10", _store.Applied.Revision) + 2);
+        using var view = _store.Read();
+        Assert.Equal(_keys.Length, view.Range(Table, KeyRange.All, _old).Count(row => row.Revision <= _old));
+    }
+
+    [Fact]
+    public void Any_range_has_the_old_rows_while_they_are_deleted()
+    {
+        var random = new Random(1);
+        using var first = _store.Read();
+        for (var round = 0; round < 12; round++)
+        {
+            using var previous = _store.Read();
+            var deleted = random.Next(_keys.Length - 3);
+            _store.Do(Delete(_keys[deleted]), Put(_keys[deleted + 1], "new"), Put(_keys[deleted] + "x"));
+            if (round == 10)
+            {
+                var clearing = new Clearing(Transaction.Of(), Table, Range("k40", "k50"), default);
+                _store.DoEncoded(EntryCodec.EncodeTransaction(clearing));
+            }
+
+            WriteElsewhere();
+            using var newest = _store.Read();
+            foreach (var view in new[] { newest, previous, first, newest, newest })
+            {
+                var (from, to) = (random.Next(50), random.Next(50, _keys.Length));
+                var descending = random.Next(2) == 0;
+                var keys = view.Range(Table, Range(_keys[from], _keys[to]), _old, descending)
+                    .Select(static row => Text(row.Key));
+                Assert.Equal(_keys[from..to], descending ? keys.Reverse() : keys);
+            }
+        }
+    }
+
+    private long StepsOfPage(string start, long revision)
+    {
+        using var view = _store.Read();
+        var before = ScannedKeys.All;
+        Assert.Equal(10, view.Range(Table, Range(start, ""), revision).Take(10).Count());
+        return ScannedKeys.All - before;
+    }
+
+    private void WriteElsewhere() =>
+        _store.Do([.. Enumerable.Range(0, Unrelated).Select(static row => Put($"{row}", table: "other"))]);
+}
