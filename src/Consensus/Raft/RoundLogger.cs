@@ -2,10 +2,13 @@ namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
 /// Lowers the library's per-round messages about a slow or lagging member to debug level, because under load they come
-/// thousands of times a second. <c>GET /v1/cluster</c> shows each member's progress.
+/// thousands of times a second. <c>GET /v1/cluster</c> shows each member's progress. It also lowers the steps of a
+/// candidacy, because the election's result is logged.
 /// </summary>
 internal sealed class RoundLogger(ILogger inner) : ILogger
 {
+    private const int CandidacyStarted = 74002;
+    private const int CandidacyCompleted = 74003;
     private const int ReplicationFailed = 74015;
     private const int InstallingSnapshot = 74018;
     private const int SlowMember = 74044;
@@ -25,7 +28,12 @@ internal sealed class RoundLogger(ILogger inner) : ILogger
     {
         // A round that is cancelled because the leadership or the node ends is not a problem.
         if (
-            eventId.Id is ReplicationFailed or InstallingSnapshot or SlowMember
+            eventId.Id
+                is CandidacyStarted
+                    or CandidacyCompleted
+                    or ReplicationFailed
+                    or InstallingSnapshot
+                    or SlowMember
             || exception is OperationCanceledException
         )
         {
