@@ -42,6 +42,11 @@ internal static partial class Routes
             return call.Api.Etcd.RespondAsync(call, path);
         }
 
+        if (ConsoleFile.IsBrowserAtRoot(call))
+        {
+            return ConsoleFile.RedirectAsync(call);
+        }
+
         var allPaths = With(call.Api.Features).Select(static candidate => candidate.Path);
         var hint = Platform.Configuration.NearestName.Hint(path, allPaths);
         return call.RejectAsync(

@@ -46,6 +46,23 @@ public sealed partial class WebConsoleTests
     }
 
     [Fact]
+    public async Task Only_a_browser_at_the_root_is_sent_to_the_console()
+    {
+        const string browser = "Accept: text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8";
+        await using var node = await TestNode.LeaderAsync();
+
+        var answer = await node.GetAsync("/", browser);
+
+        Assert.Equal((302, "ui"), (answer.Status, answer["Location"]));
+        Assert.Equal(404, (await node.GetAsync("/other", browser)).Status);
+        Assert.Equal(404, (await node.GetAsync("/")).Status);
+        foreach (var accepted in new[] { "*/*", "application/json", "text/html;q=0", ";;" })
+        {
+            Assert.Equal(404, (await node.GetAsync("/", $"Accept: {accepted}")).Status);
+        }
+    }
+
+    [Fact]
     public async Task A_file_that_is_known_is_not_sent_again()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -47,6 +47,24 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
             );
     }
 
+    /// <summary>Whether a request is for <c>/</c> and names HTML. Programs accept <c>*/*</c> or JSON.</summary>
+    public static bool IsBrowserAtRoot(Call call) =>
+        call.Target.Path == "/"
+        && !call.IsWrite
+        && MediaTypeHeaderValue.TryParseList(call.Request.Headers.Accept, out var accepted)
+        && accepted.Any(static type =>
+            type.MediaType.Equals("text/html", StringComparison.OrdinalIgnoreCase) && type.Quality is not 0
+        );
+
+    public static ValueTask RedirectAsync(Call call)
+    {
+        call.SetHeaders(StatusCodes.Status302Found, call.Api.Store.Applied.Revision);
+        // The URL is relative, so that it keeps a proxy's scheme, host and path.
+        call.Response.Headers.Location = "ui";
+        call.Response.ContentLength = 0;
+        return default;
+    }
+
     private ValueTask WriteResponseAsync(Call call)
     {
         var isUnchanged = MatchesTag(call.Request.Headers.IfNoneMatch);
