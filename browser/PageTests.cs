@@ -191,6 +191,39 @@ public sealed class PageTests
     }
 
     [Fact]
+    public async Task Menu_lists_the_page_of_a_feature_once_it_is_in_use()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        var hidden = stage.Page.Locator("#menu a[hidden]");
+        await stage.Page.GotoAsync(stage.Leader.Url);
+        await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
+        await Assertions.Expect(hidden).ToHaveTextAsync(["Conflicts", "Subscriptions", "Sites", "Issuers"]);
+
+        await stage.SendAsync(HttpMethod.Put, "/v1/tables/carts", """{"leaderless":{}}""");
+        await stage.SendAsync(HttpMethod.Put, "/v1/issuers/shop", IssuerTests.Definition);
+        await Assertions.Expect(hidden).ToHaveTextAsync(["Subscriptions", "Sites"]);
+
+        await stage.SendAsync(HttpMethod.Put, "/v1/sites/eu", """{"own":true}""");
+        await stage.SendAsync(HttpMethod.Put, "/v1/subscriptions/mails", """{"table":"kv"}""");
+        await Assertions.Expect(hidden).ToHaveCountAsync(0);
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
+    public async Task Link_opens_a_page_that_the_menu_does_not_list()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        foreach (var (view, title) in new[] { ("issuers", "Issuers"), ("budgets", "Memory") })
+        {
+            await stage.ShowAsync(stage.Leader, view);
+            await Assertions.Expect(stage.Page.Locator("h1")).ToHaveTextAsync(title);
+            await Assertions.Expect(stage.Page.Locator("#menu a[aria-current]:visible")).ToHaveTextAsync(title);
+        }
+
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
     public async Task Unsaved_edit_is_not_lost_without_a_question()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);

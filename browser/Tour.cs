@@ -29,7 +29,7 @@ internal static class Tour
         new("issuers", "issuers", "tbody td"),
         new("tokens", "tokens", "tbody td"),
         new("backups", "backups", "tbody td"),
-        new("budgets", "budgets", "tbody td"),
+        new("memory", "memory", "tbody td"),
         new("top", "top", "#busiest :is(td, .empty)"),
         new("log", "log", ".log li"),
     ];

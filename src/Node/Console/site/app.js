@@ -35,7 +35,7 @@ function fillMenu() {
           .map(([name, view]) =>
             h(
               'a',
-              { href: `#/${name}`, 'data-view': name },
+              { href: `#/${name}`, 'data-view': name, hidden: Boolean(view.isUsed) },
               svg('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: view.icon })),
               view.page.title,
             ),
@@ -51,6 +51,13 @@ function fillMenu() {
       main.querySelector('h1')?.focus();
     }
   });
+}
+
+/** Lists a feature's page once it is in use or open. It then stays, so that the menu holds still during a failure. */
+function reveal(now) {
+  for (const link of menu.querySelectorAll('a[hidden]')) {
+    link.hidden = !link.hasAttribute('aria-current') && !views[link.dataset.view].isUsed(now);
+  }
 }
 
 /** A part of the address; one that somebody spoilt stands for itself. */
@@ -75,6 +82,7 @@ function show() {
   leave = page.mount(main, { parts, query: new URLSearchParams(search) });
   document.title = `${page.title} – RaftCluster`;
   menu.querySelectorAll('a').forEach(link => set(link, 'aria-current', link.dataset.view === under ? 'page' : null));
+  reveal(state);
   if (!isFirst) {
     // Arrow keys go on through a list of tables, although each one opens a view.
     const same = choosing && document.getElementById(choosing);
@@ -192,6 +200,7 @@ fillMenu();
 keepFocus(main);
 follow(head);
 follow(alarms);
+follow(reveal);
 setInterval(() => head(state), 1000);
 show();
 run();

@@ -4,14 +4,14 @@ import { get } from './api.js';
 import { bytes, number } from './format.js';
 import { badge, grid, head, lifetime } from './parts.js';
 
-export const title = 'Budgets';
+export const title = 'Memory';
 
 const amount = name => pool => (pool.unit === 'bytes' ? bytes : number)(pool[name]);
 
 export function mount(root) {
   const page = lifetime();
   const list = grid(
-    'Budgets',
+    'Pools',
     [
       { name: 'Pool', cell: pool => pool.name },
       { name: 'Used', class: 'number', cell: amount('used') },

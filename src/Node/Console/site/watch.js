@@ -24,6 +24,7 @@ export const state = {
   reports: [],
   sites: null,
   subscriptions: null,
+  issuers: null,
   redundancy: null,
 };
 
@@ -70,14 +71,15 @@ export async function look() {
 
 /** Asks for the rest of what `raftctl doctor` looks at. What can't be had gives no finding, as there. */
 async function lookAtDetails() {
-  const [survey, sites, subscriptions, redundancy] = await Promise.all([
+  const [survey, sites, subscriptions, issuers, redundancy] = await Promise.all([
     detail('/v1/cluster/nodes?reports=true'),
     state.leader && detail('/v1/sites?wait=2s'),
     state.leader && detail('/v1/subscriptions?wait=2s'),
+    state.leader && detail('/v1/issuers?wait=2s'),
     detail('/v1/cluster/redundancy'),
   ]);
   const reports = survey?.nodes.filter(node => node.report) ?? [];
-  Object.assign(state, { reports, sites, subscriptions, redundancy });
+  Object.assign(state, { reports, sites, subscriptions, issuers, redundancy });
   listeners.forEach(listener => listener(state));
 }
 
