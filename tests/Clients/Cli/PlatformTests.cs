@@ -255,7 +255,7 @@ public sealed class PlatformTests : IDisposable
         Assert.SkipUnless(probe.ExitCode == 0, "needs a user namespace");
         await SaveAsync();
 
-        await ExpectAsync(ExitCode.Ok, "the directory's owner, uid 54321.", [.. unnamed, .. Restore(NodeAssembly)]);
+        await ExpectAsync(ExitCode.Ok, "start it", [.. unnamed, .. Restore(NodeAssembly)]);
 
         var audit = await File.ReadAllTextAsync(Path.Combine(Data, "audit.jsonl"), Cancellation);
         Assert.Contains("\"user\":\"uid 54321\"", audit);

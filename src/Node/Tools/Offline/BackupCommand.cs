@@ -275,7 +275,7 @@ internal static partial class BackupCommand
         }
         else
         {
-            report.PrintText(output);
+            report.PrintText(output, location.IsArchive);
             restored!.Access?.Print(output);
         }
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Features.Backups;
-using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.Offline;
@@ -74,7 +73,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
     }
 
     /// <summary>Prints the result for people, with the commands that start the new cluster.</summary>
-    public void PrintText(TextWriter output)
+    public void PrintText(TextWriter output, bool isFromArchive)
     {
         var (position, identity, raisedTo) = restored;
         var data = Path.GetFullPath(restore.Data);
@@ -110,16 +109,14 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             output.WriteLine(RevisionRaise.NoEtcdClients);
         }
 
-        output.WriteLine(
-            $"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: "
-                + $"session tokens and feed"
-        );
-        output.WriteLine("cursors of the cluster that was backed up are rejected there");
         StartCommands.Print(output, data, identity);
-        output.WriteLine($"Run the first node as the directory's owner, {ProcessUser.Name}.");
-        output.WriteLine(
-            "A test copy must not save backups to the same place: it would add a second incarnation there."
-        );
+        if (isFromArchive)
+        {
+            output.WriteLine(
+                "A test copy must not save backups to the same place: it would add a second incarnation there."
+            );
+        }
+
         if (restored.Subscriptions > 0)
         {
             output.WriteLine("Its subscriptions are paused: 'raftctl subscription list' shows them.");

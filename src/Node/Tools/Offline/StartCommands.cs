@@ -37,10 +37,8 @@ internal static class StartCommands
         var next = ForAnotherNode(first);
         output.WriteLine($"and more   {Format("ID", "NEW-FOLDER", "URL", "HOST:PORT", "FIRST-URL", next)}");
         output.WriteLine(
-            "Replace the words in capitals. Add each node's other options, such as for backups, but no --members."
-        );
-        output.WriteLine(
-            "FIRST-URL is where this first node now runs. With an address of the old cluster, a node joins that one."
+            "Replace the words in capitals; FIRST-URL is the first node's new address. Add your other options, "
+                + "but no --members."
         );
     }
 
