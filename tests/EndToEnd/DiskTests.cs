@@ -83,7 +83,7 @@ public sealed class DiskTests : ClusterTests
         Assert.EndsWith("the next start rebuilds this node from the other nodes", said, StringComparison.Ordinal);
 
         await ComesBackAsync(hurt, acknowledged);
-        await hurt.SaysAsync("is reset, to be rebuilt from the other nodes");
+        await hurt.SaysAsync(": this node is reset, to be rebuilt from the other nodes");
         for (var row = 0; row < acknowledged; row++)
         {
             Assert.Equal(200, (await hurt.Client.GetAsync($"row/{row}", ("Raft-Consistency", "local"))).Status);

@@ -105,7 +105,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
     /// <param name="stop">
     /// Ends the process with an <see cref="ExitCode"/> and a line; <see cref="FailStop.Now"/> when null.
     /// </param>
-    /// <param name="warn">Receives a message about what was found damaged, and where it was set aside.</param>
+    /// <param name="warn">Receives a whole sentence about what was found damaged, and where it was set aside.</param>
     /// <param name="synced">
     /// Called with the duration of each sync of the log, and the bytes written since the previous one.
     /// </param>
@@ -321,7 +321,7 @@ public sealed partial class NodeStorage : ICoreStorage, IAsyncDisposable
         }
         else if (folders.Undo.TryRun())
         {
-            warn?.Invoke("was not rebuilt by another node, so it checks its own rows and Raft log again");
+            warn?.Invoke("this node was not rebuilt by another node, so it checks its own rows and Raft log again");
         }
         else if (folders.Pointer.HasAside && !folders.Aside.HasLogAndVote)
         {

@@ -392,7 +392,7 @@ internal sealed partial class NodeHost(
         }
         catch (Exception failed) when (AuditLog.IsFailure(failed) || failed is ObjectDisposedException)
         {
-            LogProblem(log, options.Node, $"can't audit the replacement of {step.Member}: {OneLine.Of(failed)}");
+            LogProblem(log, options.Node, $"the replacement of {step.Member} was not audited: {OneLine.Of(failed)}");
         }
     }
 
@@ -493,6 +493,6 @@ internal sealed partial class NodeHost(
     [LoggerMessage(9, LogLevel.Information, "the heap has {Heap} MiB, of which requests may use {Requests} MiB")]
     private static partial void LogMemory(ILogger log, long heap, long requests);
 
-    [LoggerMessage(4, LogLevel.Error, "node {Node} {What}")]
+    [LoggerMessage(4, LogLevel.Error, "node {Node}: {What}")]
     private static partial void LogProblem(ILogger log, string node, string what);
 }
