@@ -98,13 +98,11 @@ internal sealed partial class NodeHost(
                 return null;
             }
 
-            options = StartChecks.WithKnownAddresses(options, storage, folder.Identity);
-            if (ProtectionChecks.ListenFault(options, folder) is { } listenFault)
+            if (StartChecks.ResolveAddresses(ref options, StartChecks.MembersOf(storage), folder) is { } listenFault)
             {
                 return listenFault;
             }
 
-            options.Security.Certificates?.SetSelf(options.Self);
             await using var space = new NodeSpace(
                 options.Node,
                 options.Data,

@@ -1,13 +1,9 @@
-using System.Globalization;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Features.Backups;
-using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Logging;
-using RaftCluster.Node.Platform.Security;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Storage;
 
@@ -81,11 +77,6 @@ internal static partial class NodeProcess
         watchTasks(log);
         // From here on, a signal switches the log level.
         using var switching = levels.Listen(log);
-        foreach (var warning in options.Warnings)
-        {
-            LogOption(log, warning);
-        }
-
         var supervisor = new Supervisor(log);
         supervisor.SetStatus(
             options.Join.IsEmpty
@@ -93,11 +84,9 @@ internal static partial class NodeProcess
                 : $"opening its data, or joining through {string.Join(", ", options.Join.Select(Addresses.Format))}"
         );
         DataFolder? folder = null;
-        IBackupStore? backupStore = null;
         // Each step returns why the node can't start, or null. The first failure skips the later steps.
         var fault =
-            NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security, options.JoinTokenFile)
-            ?? ScheduledBackups.OpenStore(options, time, log, out backupStore)
+            StartChecks.ReadFiles(ref options, time, log, out var backupStore)
             ?? DataFolder.Open(options.Data, out folder);
 
         // Wait also after a failure: a process that exits while the library loads may crash, and lose its exit code.
@@ -106,7 +95,6 @@ internal static partial class NodeProcess
             fault ??= new StartFault(ExitCode.Internal, missing);
         }
 
-        options = options with { Security = security };
         using (backupStore)
         using (folder)
         {
@@ -119,7 +107,7 @@ internal static partial class NodeProcess
                 if (fault is null && !wasStoppedWhileJoining)
                 {
                     var host = new NodeHost(
-                        WithIdentity(options, folder.Identity) with
+                        StartChecks.WithIdentity(options, folder.Identity) with
                         {
                             Data = folder.Pinned.Path,
                         },
@@ -199,18 +187,9 @@ internal static partial class NodeProcess
         TimeProvider time
     )
     {
-        if (folder.IsNew && options.FirstStart == FirstStart.Never)
+        if (StartChecks.ApplyFirstStart(ref options, folder) is { } forbidden)
         {
-            var others = options.Members.Select(static member => member.Url).Except([options.Http]);
-            options = options with { Join = [.. options.Join.Union(others)], Members = [] };
-            if (options.Join.IsEmpty)
-            {
-                return new StartFault(
-                    ExitCode.DataFolder,
-                    $"data directory {folder.Path} is empty, and --first-start never forbids a new cluster: "
-                        + "mount its volume, restore a backup, or add --join"
-                );
-            }
+            return forbidden;
         }
 
         if (await ClusterJoin.FindSuccessorAsync(options, folder, CancellationToken.None) is { } successor)
@@ -225,11 +204,7 @@ internal static partial class NodeProcess
         }
 
         // There is nothing to join: the folder has a cluster already, or the node starts a new one.
-        var wasNew = folder.IsNew;
-        var fault =
-            folder.Claim(NodeIdentity.Of(options), options.Specified)
-            ?? (wasNew ? null : ProtectionChecks.DropFault(options, folder, log));
-        if (fault is not null)
+        if (StartChecks.Claim(options, folder, log) is { } fault)
         {
             return fault;
         }
@@ -237,7 +212,7 @@ internal static partial class NodeProcess
         if (options.Replica)
         {
             return await ClusterJoin.RejoinAsync(
-                WithIdentity(options, folder.Identity),
+                StartChecks.WithIdentity(options, folder.Identity),
                 folder,
                 wasRemoved,
                 time,
@@ -248,7 +223,9 @@ internal static partial class NodeProcess
 
         // With --join and no list of members, check that the folder belongs to the cluster at that address.
         var hasOnlyJoin = !options.Join.IsEmpty && options.Members.IsEmpty;
-        return hasOnlyJoin ? await ClusterJoin.CheckAsync(WithIdentity(options, folder.Identity), folder, log) : null;
+        return hasOnlyJoin
+            ? await ClusterJoin.CheckAsync(StartChecks.WithIdentity(options, folder.Identity), folder, log)
+            : null;
     }
 
     /// <summary>
@@ -289,26 +266,11 @@ internal static partial class NodeProcess
             var remedy = OperatingSystem.IsWindows()
                 ? "restrict it with icacls"
                 : $"run 'chmod o= {PathText.Quote(folder.Path)}'";
-            LogOption(
+            StartChecks.LogOption(
                 log,
                 $"every user of this machine can access {folder.Path}, which contains all rows: {remedy} as its owner"
             );
         }
-    }
-
-    /// <summary>Takes the cluster's name, id and initial members from the folder's identity.</summary>
-    private static NodeOptions WithIdentity(NodeOptions options, NodeIdentity identity)
-    {
-        var initial = MemberList.Read(
-            string.Join(',', identity.Members),
-            static error => throw new InvalidDataException(error)
-        );
-        return options with
-        {
-            Cluster = identity.Cluster,
-            ClusterId = ulong.Parse(identity.ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture),
-            Members = initial,
-        };
     }
 
     [LoggerMessage(3, LogLevel.Information, "node {Node} stopped")]
@@ -316,7 +278,4 @@ internal static partial class NodeProcess
 
     [LoggerMessage(15, LogLevel.Warning, "the read replica {Node} is no longer a member, and is joining again")]
     private static partial void LogJoinsAgain(ILogger log, string node);
-
-    [LoggerMessage(6, LogLevel.Warning, "{What}")]
-    private static partial void LogOption(ILogger log, string what);
 }

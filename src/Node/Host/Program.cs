@@ -55,8 +55,10 @@ switch (OptionReader.Read(args, Environment.GetEnvironmentVariables()))
 {
     // For --help or --version.
     case OptionsResult.Information information:
-        Console.Out.WriteLine(information.Text);
+        Console.Out.WriteLine(Console.IsOutputRedirected ? information.Text : information.Summary ?? information.Text);
         return ExitCode.Ok;
+    case OptionsResult.Valid { IsCheck: true } valid:
+        return ConfigurationCheck.Run(valid.Options, Console.Out, Console.Error, TimeProvider.System);
     case OptionsResult.Valid valid:
         return await NodeProcess.RunAsync(valid.Options, TimeProvider.System);
     case OptionsResult.Invalid invalid:

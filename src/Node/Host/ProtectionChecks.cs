@@ -1,8 +1,5 @@
 using System.Net;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Configurations;
-using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
@@ -98,20 +95,9 @@ internal static partial class ProtectionChecks
 
     private static LastStart InferLastStart(NodeOptions options, DataFolder folder)
     {
-        var data = folder.Pinned.Path;
-        ClusterConfiguration? members = null;
-        try
-        {
-            members = ConfigurationStore.Open(LocalDisk.Instance, data, FailStop.Now).Last?.Configuration;
-        }
-        catch (Exception unread) when (unread is DiskException or LogDamageException)
-        {
-            // Opening the storage reports it.
-        }
-
         var last = AuditedStarts.Last(
-            folder.Identity.SelfIn(members),
-            options.AuditLog ?? Path.Combine(data, AuditLog.FileName)
+            folder.Identity.SelfIn(folder.ReadMembers()),
+            options.AuditLog ?? folder.PathOf(AuditLog.FileName)
         );
 
         // The audit log does not name an option's source, but this start shows where the unit or the image sets it.

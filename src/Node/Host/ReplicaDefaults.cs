@@ -21,21 +21,30 @@ internal sealed class ReplicaDefaults : IDisposable
         // Both stay bound until both are known, so they differ.
         using var http = options.Specified.Http ? null : BindFreePort();
         using var peer = options.Specified.Peer ? null : BindFreePort();
-        Options = options with
+        Options = In(data, options) with
         {
-            Data = data,
-            Node = options.Node is "" ? NameIn(data) ?? NewName() : options.Node,
             Http = http?.LocalEndPoint is IPEndPoint free
                 ? new UriBuilder(options.Http) { Port = free.Port }.Uri
                 : options.Http,
             Peer = peer?.LocalEndPoint is IPEndPoint bound ? bound : options.Peer,
-            Specified = options.Specified with { Http = true, Peer = true },
         };
     }
 
     public NodeOptions Options { get; }
 
     public void Dispose() => _temporary?.Dispose();
+
+    /// <summary>The options that a start would have, without creating the folder or choosing the ports.</summary>
+    public static NodeOptions Preview(NodeOptions options) =>
+        In(options.Data is "" ? Path.Combine(Path.GetTempPath(), NewName()) : options.Data, options);
+
+    private static NodeOptions In(string data, NodeOptions options) =>
+        options with
+        {
+            Data = data,
+            Node = options.Node is "" ? NameIn(data) ?? NewName() : options.Node,
+            Specified = options.Specified with { Http = true, Peer = true },
+        };
 
     private static string NewName() => $"replica-{RandomNumberGenerator.GetHexString(8, lowercase: true)}";
 

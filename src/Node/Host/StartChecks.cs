@@ -1,17 +1,84 @@
+using System.Globalization;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Node.Platform.Security;
 
 namespace RaftCluster.Node.Host;
 
-/// <summary>Checks at startup that a node's options are consistent with its data folder.</summary>
+/// <summary>
+/// The steps of a start that check the options against their files and the data folder, in order. Each returns why the
+/// node can't start, or null. <see cref="ConfigurationCheck"/> runs them too, so none may use the network.
+/// </summary>
 internal static partial class StartChecks
 {
-    /// <summary>
-    /// Why the stored membership forbids the start: the node was removed, its release is too old for the cluster's
-    /// entries, the options name other members, or there is no node to rebuild from. Null if it may start.
-    /// </summary>
+    /// <summary>Reads the certificates, tokens and keys that the options name.</summary>
+    public static StartFault? ReadFiles(
+        ref NodeOptions options,
+        TimeProvider time,
+        ILogger log,
+        out IBackupStore? backupStore
+    )
+    {
+        foreach (var warning in options.Warnings)
+        {
+            LogOption(log, warning);
+        }
+
+        backupStore = null;
+        var fault =
+            NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security, options.JoinTokenFile)
+            ?? ScheduledBackups.OpenStore(options, time, log, out backupStore);
+        options = options with { Security = security };
+        return fault;
+    }
+
+    /// <summary>With <c>--first-start never</c>, makes a new node join its other members.</summary>
+    public static StartFault? ApplyFirstStart(ref NodeOptions options, DataFolder folder)
+    {
+        if (!folder.IsNew || options.FirstStart != FirstStart.Never)
+        {
+            return null;
+        }
+
+        var others = options.Members.Select(static member => member.Url).Except([options.Http]);
+        options = options with { Join = [.. options.Join.Union(others)], Members = [] };
+        return options.Join.IsEmpty
+            ? new StartFault(
+                ExitCode.DataFolder,
+                $"data directory {folder.Path} is empty, and --first-start never forbids a new cluster: "
+                    + "mount its volume, restore a backup, or add --join"
+            )
+            : null;
+    }
+
+    /// <summary>Claims the folder, unless it is another node's, or had a protection that the options lack.</summary>
+    public static StartFault? Claim(NodeOptions options, DataFolder folder, ILogger log)
+    {
+        var wasNew = folder.IsNew;
+        return folder.Claim(NodeIdentity.Of(options), options.Specified)
+            ?? (wasNew ? null : ProtectionChecks.DropFault(options, folder, log));
+    }
+
+    /// <summary>Takes the cluster's name, id and initial members from the folder's identity.</summary>
+    public static NodeOptions WithIdentity(NodeOptions options, NodeIdentity identity)
+    {
+        var initial = MemberList.Read(
+            string.Join(',', identity.Members),
+            static error => throw new InvalidDataException(error)
+        );
+        return options with
+        {
+            Cluster = identity.Cluster,
+            ClusterId = ulong.Parse(identity.ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture),
+            Members = initial,
+        };
+    }
+
+    /// <summary>Why the opened storage forbids the start: the node was removed, or the options contradict it.</summary>
     public static StartFault? MembershipFault(
         NodeStorage storage,
         NodeOptions options,
@@ -19,25 +86,58 @@ internal static partial class StartChecks
         ILogger log
     ) =>
         CheckNotRemoved(storage, options, folder)
-        ?? CheckStateVersion(storage.Newest.Configuration, options)
-        ?? CheckMembersOption(storage, options, folder, log)
-        ?? CheckRebuildOption(storage, options);
+        ?? OptionsFault(storage.Newest.Configuration, IsBeingRebuilt(storage), options, folder, log);
 
     /// <summary>
-    /// Fills in the addresses that were not specified: from this node's entry in the membership, or without one, from
-    /// the folder's identity, the file that records with which name and addresses the folder was created.
+    /// Why the stored membership forbids these options: the release is too old for the cluster's entries, they name
+    /// other members, or there is no node to rebuild from.
     /// </summary>
-    public static NodeOptions WithKnownAddresses(NodeOptions options, NodeStorage storage, NodeIdentity identity)
+    public static StartFault? OptionsFault(
+        ClusterConfiguration newest,
+        bool isBeingRebuilt,
+        NodeOptions options,
+        DataFolder folder,
+        ILogger log
+    )
     {
+        // A rebuild that has already started may continue.
+        var isAlone = newest.Members.Length == 1 && !isBeingRebuilt;
+        return CheckStateVersion(newest, options)
+            ?? CheckMembersOption(newest, isAlone, options, folder, log)
+            ?? CheckRebuildOption(isAlone, options);
+    }
+
+    /// <summary>The membership that has this node's current addresses; null if none is stored.</summary>
+    public static ClusterConfiguration? MembersOf(NodeStorage storage) =>
+        storage.IsNew ? null
         // A node that began with an empty directory or log may be replaying the addresses that it had before a move.
-        var members = IsBeingRebuilt(storage) ? storage.Configurations.Last! : storage.Newest;
-        var stored = identity.SelfIn(storage.IsNew ? null : members.Configuration);
-        return options with
+        : IsBeingRebuilt(storage) ? storage.Configurations.Last!.Configuration
+        : storage.Newest.Configuration;
+
+    /// <summary>
+    /// Fills in the addresses that were not specified, from this node's entry in the membership or else from the
+    /// folder's identity. Then checks that the node may listen on them, and that its certificate names them.
+    /// </summary>
+    public static StartFault? ResolveAddresses(
+        ref NodeOptions options,
+        ClusterConfiguration? members,
+        DataFolder folder
+    )
+    {
+        var stored = folder.Identity.SelfIn(members);
+        options = options with
         {
             // Correct the scheme, because the stored address may be from before TLS was turned on or off.
             Http = options.Security.AddressOf(options.Specified.Http ? options.Http : stored.Url),
             Peer = options.Specified.Peer ? options.Peer : stored.Peer,
         };
+        if (ProtectionChecks.ListenFault(options, folder) is { } fault)
+        {
+            return fault;
+        }
+
+        options.Security.Certificates?.SetSelf(options.Self);
+        return null;
     }
 
     private static StartFault? CheckNotRemoved(NodeStorage storage, NodeOptions options, DataFolder folder)
@@ -71,14 +171,14 @@ internal static partial class StartChecks
 
     /// <summary>Checks that <c>--members</c> names the cluster's initial members, or its current ones.</summary>
     private static StartFault? CheckMembersOption(
-        NodeStorage storage,
+        ClusterConfiguration newest,
+        bool isAlone,
         NodeOptions options,
         DataFolder folder,
         ILogger log
     )
     {
         // By now, options.Members are the initial members from the data folder.
-        var newest = storage.Newest.Configuration;
         if (
             options.SpecifiedMembers is not { } specified
             || specified.SequenceEqual(options.Members.Select(member => member.Id))
@@ -90,8 +190,7 @@ internal static partial class StartChecks
 
         // The command 'recover' makes one surviving node a cluster of its own, and raises the epoch, which is 1 at
         // first. It has dropped the other members on purpose, so naming them is an error.
-        var wasRecoveredAlone = folder.Identity.Epoch > 1 && newest.Members.Length == 1 && !IsBeingRebuilt(storage);
-        if (wasRecoveredAlone)
+        if (folder.Identity.Epoch > 1 && isAlone)
         {
             return new StartFault(
                 ExitCode.DataFolder,
@@ -111,12 +210,9 @@ internal static partial class StartChecks
         return null;
     }
 
-    /// <summary>
-    /// <c>--rebuild</c> discards the data, so it needs another node to get it from. A rebuild that has already started
-    /// may continue.
-    /// </summary>
-    private static StartFault? CheckRebuildOption(NodeStorage storage, NodeOptions options) =>
-        options.Rebuild && storage.Newest.Configuration.Members.Length == 1 && !IsBeingRebuilt(storage)
+    /// <summary><c>--rebuild</c> discards the data, so it needs another node to get it from.</summary>
+    private static StartFault? CheckRebuildOption(bool isAlone, NodeOptions options) =>
+        options.Rebuild && isAlone
             ? new StartFault(
                 ExitCode.Usage,
                 "--rebuild needs other nodes: this is a single-node cluster, and no other node has its rows. If the "
@@ -125,6 +221,9 @@ internal static partial class StartChecks
             : null;
 
     private static bool IsBeingRebuilt(NodeStorage storage) => storage.RebuildReason is not null;
+
+    [LoggerMessage(6, LogLevel.Warning, "{What}")]
+    public static partial void LogOption(ILogger log, string what);
 
     [LoggerMessage(
         5,

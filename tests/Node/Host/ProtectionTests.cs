@@ -66,6 +66,7 @@ public sealed class ProtectionTests : IDisposable
     {
         Assert.Equal(ExitCode.Ok, await RunAsync(first));
 
+        Assert.Equal(code == ExitCode.Address ? ExitCode.Ok : code, Check(next));
         Assert.Equal(code, await RunAsync(next));
         Assert.Equal(code, await RunAsync(next));
     }
@@ -146,6 +147,7 @@ public sealed class ProtectionTests : IDisposable
         }
 
         // The first attempt adds its own options to the audit log.
+        Assert.Equal(code == ExitCode.Address ? ExitCode.Ok : code, Check(next));
         Assert.Equal(code, await RunAsync(next));
         Assert.Equal(code, await RunAsync(next));
     }
@@ -276,8 +278,22 @@ public sealed class ProtectionTests : IDisposable
         }
     }
 
-    private HostedNode Start(string options) =>
-        Start(["--node", "n1", "--data", Data, .. options.Split(' ').SelectMany(Expand)]);
+    private int Check(string options)
+    {
+        var read = OptionReader.Read(ArgumentsOf(options), new Dictionary<string, string>());
+        var valid = Assert.IsType<OptionsResult.Valid>(read).Options;
+        return RaftCluster.Node.Host.ConfigurationCheck.Run(
+            valid,
+            TextWriter.Null,
+            TextWriter.Null,
+            TimeProvider.System
+        );
+    }
+
+    private string[] ArgumentsOf(string options) =>
+        ["--node", "n1", "--data", Data, .. options.Split(' ').SelectMany(Expand)];
+
+    private HostedNode Start(string options) => Start(ArgumentsOf(options));
 
     private HostedNode Start(ImmutableArray<Member> members, int index, string options)
     {

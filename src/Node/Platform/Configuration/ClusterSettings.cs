@@ -58,11 +58,7 @@ internal static class ClusterSettings
         return XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(string.Join('\n', lines.Order(StringComparer.Ordinal))));
     }
 
-    private static bool IsIn(string[] names, OptionAttribute option) =>
-        Array.Exists(
-            names,
-            name => name.EndsWith('-') ? option.Name.StartsWith(name, StringComparison.Ordinal) : option.Name == name
-        );
+    private static bool IsIn(string[] names, OptionAttribute option) => Array.Exists(names, option.Matches);
 
     private static string? ValueOf(OptionAttribute option, NodeOptions options)
     {

@@ -1,4 +1,6 @@
 using System.Globalization;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Platform.Faults;
@@ -23,7 +25,9 @@ public sealed class DataFolder : IDisposable
     /// <summary>The file that exists while a restore fills the directory.</summary>
     internal const string UnfinishedRestoreName = "restore.unfinished";
 
-    private readonly FileStream _lock;
+    // Both are null in a folder that is only inspected.
+    private readonly FileStream? _lock;
+    private readonly PinnedDirectory? _pinned;
     private readonly bool _watchesLock;
 
     private NodeIdentity? _identity;
@@ -33,18 +37,25 @@ public sealed class DataFolder : IDisposable
 
     private DataFolder(PinnedDirectory pinned, FileStream lockFile, NodeIdentity? identity)
     {
-        Pinned = pinned;
+        _pinned = pinned;
+        Path = pinned.Name;
         _lock = lockFile;
         _watchesLock = !OperatingSystem.IsLinux() && !HasLostLock();
         _identity = identity;
         WasLeftOpen = File.Exists(PathOf(PidFileName));
     }
 
+    private DataFolder(string path, NodeIdentity? identity) => (Path, _identity) = (path, identity);
+
     /// <summary>The folder, as a full path.</summary>
-    public string Path => Pinned.Name;
+    public string Path { get; }
 
     /// <summary>The directory that was locked. A running node reaches its files only through this.</summary>
-    public PinnedDirectory Pinned { get; }
+    public PinnedDirectory Pinned => _pinned ?? throw new InvalidOperationException("the data directory is not locked");
+
+    private bool IsInspected => _lock is null;
+
+    private string Location => _pinned?.Path ?? Path;
 
     /// <summary>
     /// Whether a node has crashed in it, and its log may not have been applied since. Until this is cleared, the pid
@@ -110,6 +121,44 @@ public sealed class DataFolder : IDisposable
     }
 
     /// <summary>
+    /// Reads a folder's identity without creating or locking the folder. <see cref="Claim"/> and <see cref="Record"/>
+    /// then make their checks, and write nothing.
+    /// </summary>
+    /// <param name="folder">The folder; null when it is rejected, or when this user may not read it.</param>
+    /// <returns>Why it can't be used; null if no reason is known.</returns>
+    internal static StartFault? Inspect(string path, out DataFolder? folder)
+    {
+        folder = null;
+        try
+        {
+            path = System.IO.Path.GetFullPath(path);
+            if (File.Exists(path))
+            {
+                return Fault(path, "is a file");
+            }
+
+            // This throws without the permission to read, whereas File.Exists would report an empty folder.
+            _ = ContentOf(path);
+            var fault = ReadIdentity(path, out var identity);
+            folder = fault is null ? new DataFolder(path, identity) : null;
+            return fault;
+        }
+        catch (DirectoryNotFoundException)
+        {
+            folder = new DataFolder(path, identity: null);
+            return null;
+        }
+        catch (UnauthorizedAccessException)
+        {
+            return null;
+        }
+        catch (Exception unusable) when (unusable is IOException or NotSupportedException)
+        {
+            return Unusable(path, unusable);
+        }
+    }
+
+    /// <summary>
     /// Claims the folder for a node: writes the identity into a new folder, or checks it against the stored one.
     /// </summary>
     /// <param name="specified">Which parts of the identity were specified as options.</param>
@@ -118,18 +167,26 @@ public sealed class DataFolder : IDisposable
     {
         try
         {
+            if (_identity is not null && identity.ConflictWith(_identity, specified) is { } conflict)
+            {
+                return Fault(Path, conflict);
+            }
+
+            if (_identity is not null && File.Exists(UnfinishedRecoveryOf(Path, _identity.Epoch)))
+            {
+                return Fault(Path, "is half recovered, because 'raftctl recover' was interrupted: run it again");
+            }
+
+            if (IsInspected)
+            {
+                _identity ??= identity;
+                return null;
+            }
+
             if (_identity is null)
             {
                 SmallFile.Replace(LocalDisk.Instance, PathOf(IdentityName), identity.ToJson());
                 _identity = identity;
-            }
-            else if (identity.ConflictWith(_identity, specified) is { } conflict)
-            {
-                return Fault(Path, conflict);
-            }
-            else if (File.Exists(UnfinishedRecoveryOf(Path, _identity.Epoch)))
-            {
-                return Fault(Path, "is half recovered, because 'raftctl recover' was interrupted: run it again");
             }
 
             _identityFile = File.ReadAllBytes(PathOf(IdentityName));
@@ -154,7 +211,10 @@ public sealed class DataFolder : IDisposable
             {
                 _identity = Identity with { LastStart = start };
                 _identityFile = _identity.ToJson();
-                SmallFile.Replace(LocalDisk.Instance, PathOf(IdentityName), _identityFile);
+                if (!IsInspected)
+                {
+                    SmallFile.Replace(LocalDisk.Instance, PathOf(IdentityName), _identityFile);
+                }
             }
 
             return null;
@@ -162,6 +222,20 @@ public sealed class DataFolder : IDisposable
         catch (DiskException failed)
         {
             return new StartFault(LogFaults.CodeOf(failed), OneLine.Of(failed));
+        }
+    }
+
+    /// <summary>The newest members that are stored, without opening the log; null if none can be read.</summary>
+    internal ClusterConfiguration? ReadMembers()
+    {
+        try
+        {
+            return ConfigurationStore.Open(LocalDisk.Instance, Location, FailStop.Now).Last?.Configuration;
+        }
+        catch (Exception unread) when (unread is DiskException or LogDamageException)
+        {
+            // Opening the storage reports it.
+            return null;
         }
     }
 
@@ -232,7 +306,7 @@ public sealed class DataFolder : IDisposable
         // Release the lock last, because another process may then write its own pid.
         try
         {
-            if (!WasLeftOpen)
+            if (!WasLeftOpen && !IsInspected)
             {
                 DirectoryEntries.Delete(PathOf(PidFileName));
             }
@@ -242,11 +316,11 @@ public sealed class DataFolder : IDisposable
             // A stale pid is harmless: it is shown only while the lock is held, and the new holder overwrites it.
         }
 
-        _lock.Dispose();
-        Pinned.Dispose();
+        _lock?.Dispose();
+        _pinned?.Dispose();
     }
 
-    private string PathOf(string file) => System.IO.Path.Combine(Pinned.Path, file);
+    internal string PathOf(string file) => System.IO.Path.Combine(Location, file);
 
     private bool HasLostLock()
     {

@@ -17,30 +17,19 @@ public sealed partial record NodeOptions
     [CustomOption("data", "FOLDER", "where this node stores its data; created if it does not exist")]
     public required string Data { get; init; }
 
-    [ChoiceOption(
-        "profile",
-        "NAME",
-        "none=False production=True",
-        $"none, or production, which sets these options unless you do: {OptionSources.ProductionProfile}"
-    )]
+    [ChoiceOption("profile", "NAME", "none=False production=True", "none, or production for the safer settings")]
     public bool IsProduction { get; init; }
 
-    [CustomOption(
-        "http",
-        "URL",
-        "the advertised address of the HTTP API, where it also listens",
-        Default = $"http://{DefaultHttp}"
-    )]
+    [CustomOption("http", "URL", "the address of the HTTP API", Default = $"http://{DefaultHttp}")]
     public required Uri Http { get; init; }
 
-    [CustomOption("peer", "HOST:PORT", "where this node listens for the other nodes", Default = DefaultPeer)]
+    [CustomOption("peer", "HOST:PORT", "the address for the other nodes", Default = DefaultPeer)]
     public required PeerAddress Peer { get; init; }
 
     [CustomOption(
         "listen",
         "IP",
-        "the address that both ports listen on, if others reach the node by a name or another address; 0.0.0.0 "
-            + "for all",
+        "where both ports listen, if others reach the node by a name or another address; 0.0.0.0 for all",
         Default = "the addresses above"
     )]
     public IPAddress? Listen { get; init; }
@@ -54,12 +43,7 @@ public sealed partial record NodeOptions
     )]
     public required ImmutableArray<Member> Members { get; init; }
 
-    [CustomOption(
-        "join",
-        "URL",
-        "comma-separated URLs of existing members, through which a node with an empty data directory joins; "
-            + "with --members, it bootstraps a cluster only if these nodes respond and have none"
-    )]
+    [CustomOption("join", "URL", "comma-separated URLs of members, through which a new node joins")]
     public ImmutableArray<Uri> Join { get; init; } = [];
 
     /// <summary>Whether so many URLs of another cluster prove more than a reused address.</summary>
@@ -164,12 +148,7 @@ public sealed partial record NodeOptions
     )]
     public bool SkipsReplacedEvents { get; init; }
 
-    [CustomOption(
-        "tls-cert",
-        "FILE",
-        "this node's certificate (PEM); both ports then use TLS, and --http starts with https: "
-            + "docs/operate/security.md"
-    )]
+    [CustomOption("tls-cert", "FILE", "this node's certificate (PEM); both ports then use TLS")]
     [CustomOption("tls-key", "FILE", "its private key (PEM)")]
     [CustomOption("tls-ca", "FILE", "the CAs that sign the nodes' certificates (PEM)")]
     [CustomOption(
@@ -196,10 +175,7 @@ public sealed partial record NodeOptions
     )]
     public TlsOptions? Tls { get; init; }
 
-    [FileOption(
-        "admin-token-file",
-        "require a token from every client; the tokens in this file, one per line, may do everything"
-    )]
+    [FileOption("admin-token-file", "require tokens; those in this file, one per line, may do everything")]
     public string? AdminTokenFile { get; init; }
 
     [FileOption(

@@ -120,12 +120,7 @@ public sealed partial record NodeOptions
     )]
     public TimeSpan FeedStall { get; init; } = TimeSpan.FromSeconds(10);
 
-    [CustomOption(
-        "backup-folder",
-        "FOLDER",
-        "write scheduled backups to this directory, whether this node leads or not; best on one follower",
-        Default = "none"
-    )]
+    [CustomOption("backup-folder", "FOLDER", "write scheduled backups to this directory", Default = "none")]
     public string? BackupFolder { get; init; }
 
     [CustomOption(

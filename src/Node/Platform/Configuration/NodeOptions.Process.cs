@@ -18,7 +18,7 @@ public sealed partial record NodeOptions
         "log-level",
         "LEVEL",
         "trace debug info=Information warning error none",
-        "trace, debug, info, warning, error or none; SIGUSR1 switches a running node to debug and back",
+        "trace, debug, info, warning, error or none",
         Aliases = "warn=Warning information"
     )]
     public LogLevel LogLevel { get; init; } = LogLevel.Information;

@@ -34,6 +34,10 @@ internal abstract class OptionAttribute(string name, string? value, string help,
 
     public string Variable => VariableOf(Name);
 
+    /// <summary>Whether it has this name, or begins with it if that ends in a dash.</summary>
+    public bool Matches(string pattern) =>
+        pattern.EndsWith('-') ? Name.StartsWith(pattern, StringComparison.Ordinal) : Name == pattern;
+
     public static string VariableOf(string name) => $"RAFT_{name.ToUpperInvariant().Replace('-', '_')}";
 }
 

@@ -3,7 +3,7 @@ using System.Reflection;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <summary>Lists the options that <see cref="NodeOptions"/> declares, and formats their help.</summary>
+/// <summary>Lists the options that <see cref="NodeOptions"/> declares, and formats their values.</summary>
 internal static class OptionList
 {
     public static readonly OptionAttribute Config = new CustomOptionAttribute(
@@ -43,36 +43,6 @@ internal static class OptionList
         "RAFT_LOCK",
         "RAFT_FENCE",
     ];
-
-    public static string Help()
-    {
-        var text = new System.Text.StringBuilder()
-            .AppendLine("raftcluster-node: one node of a replicated row store")
-            .AppendLine()
-            .AppendLine("Usage: raftcluster-node --node ID --data FOLDER [options]")
-            .AppendLine(
-                "       raftcluster-node log dump|verify FOLDER    reads a node's log without starting it: log --help"
-            )
-            .AppendLine("       raftcluster-node health [options]          checks the running node: health --help")
-            .AppendLine("       raftcluster-node openapi                   prints the HTTP API as OpenAPI 3.1")
-            .AppendLine();
-        foreach (var option in All)
-        {
-            text.AppendLine(
-                $"  {option.Flag + (option.Value is null ? "" : " " + option.Value), -28} " + $"{Describe(option)}"
-            );
-        }
-
-        return text.AppendLine($"  {"--help", -28} this text")
-            .AppendLine($"  {"--version", -28} the version")
-            .AppendLine()
-            .AppendLine(
-                "Each option is also an environment variable (--log-level is RAFT_LOG_LEVEL) and a field in the "
-                    + "file (\"log-level\")."
-            )
-            .Append("The command line overrides the environment, which overrides the file.")
-            .ToString();
-    }
 
     /// <summary>An option's help text, with its default.</summary>
     public static string Describe(OptionAttribute option) =>

@@ -10,13 +10,23 @@ public abstract record OptionsResult
 {
     private OptionsResult() { }
 
-    public sealed record Valid(NodeOptions Options) : OptionsResult;
+    public sealed record Valid(NodeOptions Options) : OptionsResult
+    {
+        /// <summary>Whether <c>--check</c> asks only to validate them.</summary>
+        public bool IsCheck { get; init; }
+    }
 
     /// <summary>The options are invalid. There is one line for each error.</summary>
     public sealed record Invalid(ImmutableArray<string> Errors) : OptionsResult;
 
     /// <summary>The user asked for help or for the version. The program prints this text instead of starting.</summary>
-    public sealed record Information(string Text) : OptionsResult;
+    public sealed record Information(string Text) : OptionsResult
+    {
+        /// <summary>
+        /// A shorter text for a terminal, if any. A pipe gets all of the help, because programs search it for options.
+        /// </summary>
+        public string? Summary { get; init; }
+    }
 }
 
 /// <summary>
@@ -49,7 +59,10 @@ public sealed partial class OptionReader
         var reader = new OptionReader(arguments, environment);
         if (reader._specified.Help)
         {
-            return new OptionsResult.Information(OptionList.Help());
+            return new OptionsResult.Information(NodeHelp.Full())
+            {
+                Summary = reader._specified.IsFullHelp ? null : NodeHelp.Short(),
+            };
         }
 
         if (reader._specified.Version)
@@ -59,7 +72,7 @@ public sealed partial class OptionReader
 
         var options = reader.Read();
         return reader._errors.Count == 0
-            ? new OptionsResult.Valid(options)
+            ? new OptionsResult.Valid(options) { IsCheck = reader._specified.Check }
             : new OptionsResult.Invalid([.. reader._errors.Distinct()]);
     }
 

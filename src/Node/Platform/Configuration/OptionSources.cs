@@ -24,7 +24,7 @@ internal sealed class OptionSources
     /// What <c>--profile production</c> stands for. Installations rely on this list, so another needs a new name. Its
     /// limit on work admits the 1,000 events that Kubernetes puts on one lease, even with the longest names.
     /// </summary>
-    public const string ProductionProfile =
+    private const string ProductionProfile =
         "--first-start=all --max-write-work=5000 --protect-columns --strict-addresses --strict-homes --strict-removal "
         + "--strict-revocation --strict-takeover --unique-ids";
 
@@ -39,6 +39,12 @@ internal sealed class OptionSources
     }
 
     public bool Help { get; private set; }
+
+    /// <summary>Whether the help was asked for as <c>--help all</c>.</summary>
+    public bool IsFullHelp { get; private set; }
+
+    /// <summary>No variable or file can set this, because it keeps the node from starting.</summary>
+    public bool Check { get; private set; }
 
     public bool Version { get; private set; }
 
@@ -79,6 +85,16 @@ internal sealed class OptionSources
             if (flag is "--help" or "-h" or "-?")
             {
                 Help = true;
+                IsFullHelp |=
+                    (equalsSign < 0 ? arguments.ElementAtOrDefault(at + 1) : argument[(equalsSign + 1)..]) is "all";
+            }
+            else if (flag == "--check")
+            {
+                Check = true;
+                if (equalsSign >= 0)
+                {
+                    _errors.Add("--check takes no value");
+                }
             }
             else if (flag == "--version")
             {
@@ -86,7 +102,7 @@ internal sealed class OptionSources
             }
             else if (Array.Find(OptionList.All, known => known.Flag == flag) is not { } option)
             {
-                var hint = NearestName.Hint(flag, OptionList.All.Select(known => known.Flag));
+                var hint = NearestName.Hint(flag, OptionList.All.Select(known => known.Flag).Append("--check"));
                 _errors.Add(
                     flag.StartsWith('-')
                         ? $"{flag} is not a known option{hint}"

@@ -33,6 +33,21 @@ internal sealed partial class CertificateWatch : IAsyncDisposable
         _stopping.Dispose();
     }
 
+    /// <summary>Warns if the chain expires soon, unless it has warned with as many days left.</summary>
+    /// <returns>The days that were left at the last warning.</returns>
+    public static int? WarnOfExpiry(CertificateChain chain, int? warnedDaysLeft, TimeProvider time, ILogger log)
+    {
+        var left = chain.NotAfter - time.GetUtcNow().UtcDateTime;
+        var daysLeft = (int)Math.Floor(left.TotalDays);
+        if (left >= _expiresSoon || daysLeft == warnedDaysLeft)
+        {
+            return warnedDaysLeft;
+        }
+
+        LogExpiry(log, chain.FirstToExpire, daysLeft < 0 ? "expired" : "expires", chain.NotAfter);
+        return daysLeft;
+    }
+
     private static async Task RunAsync(
         WatchedFiles<CertificateSet> files,
         AdmittedPeers peers,
@@ -51,13 +66,7 @@ internal sealed partial class CertificateWatch : IAsyncDisposable
                 LogClosed(log, subject);
             }
 
-            var left = set.Chain.NotAfter - time.GetUtcNow().UtcDateTime;
-            var daysLeft = (int)Math.Floor(left.TotalDays);
-            if (left < _expiresSoon && daysLeft != warnedDaysLeft)
-            {
-                warnedDaysLeft = daysLeft;
-                LogExpiry(log, set.Chain.FirstToExpire, daysLeft < 0 ? "expired" : "expires", set.Chain.NotAfter);
-            }
+            warnedDaysLeft = WarnOfExpiry(set.Chain, warnedDaysLeft, time, log);
         }
     }
 
