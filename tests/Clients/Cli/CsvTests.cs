@@ -270,7 +270,14 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,x,pay\na,1,45000\nb,2,61000\nc,3,39000", "", "a|x=1|pay=45000 b|x=2|pay=61000 c|x=3|pay=39000")]
     [InlineData("key,candidate_id,timeout_ms\n1,10001,30000", "", "1|candidate_id=10001|timeout_ms=30000")]
     [InlineData("key,paidAt\n1,45292.5", "", "1|paidAt=45292.5", "2024-01-01")]
-    [InlineData("key,x\n1,45292\n2,45300\n3,44000", "", "1|x=45292 2|x=45300 3|x=44000", "serial dates")]
+    [InlineData("key,start_date\n1,45292", "", "1|start_date=45292", "serial dates")]
+    [InlineData("key,Lieferdatum\n1,45292", "", "1|Lieferdatum=45292", "serial dates")]
+    [InlineData("key,x\n1,45292\n2,2024-01-02", "", "1|x=45292 2|x=2024-01-02", "serial dates")]
+    [InlineData("key,salary\n1,42000\n2,45000\n3,48000", "", "1|salary=42000 2|salary=45000 3|salary=48000")]
+    [InlineData("key,candidate_no,overtime_pay\n1,42000,45000", "", "1|candidate_no=42000|overtime_pay=45000")]
+    [InlineData("key,qty\n1,1\n2,1\n3,1\n4,3", "", "1|qty=1 2|qty=1 3|qty=1 4|qty=3")]
+    [InlineData("key,x\na,70\nb,20\nc,45\nrazem,135", "", "a|x=70 b|x=20 c|x=45 razem|x=135", "row of totals")]
+    [InlineData("x,n\nAda,5\n\nCleo,7", "--generate-keys number", "000000001|x=Ada|n=5 000000002|x=Cleo|n=7")]
     [InlineData("key,date\n1,45292", "--column date:number", "1|date=45292")]
     public async Task Other_programs_file_is_read_and_doubts_are_named(
         string csv,

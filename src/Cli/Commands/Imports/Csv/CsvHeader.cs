@@ -157,11 +157,22 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
 
         // A row rarely begins with the key's heading, or has it as its key.
         bool MayBeHeader(CsvHeader line) =>
-            !isNamed
-            || line.Keys[0] == header.Keys[0]
-            || (line.Keys[0] == 0 && SpellsKey(line))
-            || FollowsLoneLine(line)
-            || !LooksLikeRow(line);
+            isNamed
+                ? line.Keys[0] == header.Keys[0]
+                    || (line.Keys[0] == 0 && SpellsKey(line))
+                    || FollowsLoneLine(line)
+                    || !LooksLikeRow(line)
+                : !ContinuesRows(line);
+
+        // Without a name to look for, a line is a row if it has a number below a number. But a heading may be a year,
+        // as in "region,2024" below the title "Year,2024".
+        bool ContinuesRows(CsvHeader line) =>
+            lines.Exists(each =>
+                each.Line > header.Line
+                && each.Line < line.Line
+                && each.Separator == line.Separator
+                && each.NumericPlaces.Intersect(line.NumericPlaces).Any(at => !Year().IsMatch(line.Headings[at]))
+            );
 
         bool FollowsLoneLine(CsvHeader line) =>
             blank.Contains(header.NextLine) && lines.Exists(each => each.Line == line.NextLine && each.Filled > 0);
@@ -292,7 +303,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
     /// <summary>
     /// Makes a heading a valid name of a column, which is short and has no colon or control character.
     /// </summary>
-    private static string NameOf(string heading)
+    internal static string NameOf(string heading)
     {
         var name = (heading.Any(char.IsControl) ? Controls().Replace(heading, " ").Trim() : heading).Replace(':', '_');
         Span<byte> bytes = stackalloc byte[MaxNameBytes];
@@ -326,6 +337,9 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             at = end + (text.AsSpan(end).StartsWith("\r\n"u8) ? 2 : 1);
         }
     }
+
+    [GeneratedRegex(@"^(19|20)[0-9]{2}\z")]
+    private static partial Regex Year();
 
     [GeneratedRegex(@"[\p{Cc} ]+")]
     private static partial Regex Controls();

@@ -12,6 +12,7 @@ internal sealed partial class CsvTotals(CsvHeader header, CsvOptions options, Cs
     private const string Doubt =
         "This line looks like a row of totals, and is read as a row: remove it if it is not data.";
     private const double Rounding = 0.005;
+    private const double MinWholeSum = 100;
 
     private readonly CsvNumbers _numbers = new(header.Separator, options.Mark);
     private readonly (double Sum, long Count)[] _columns = new (double, long)[header.Headings.Length];
@@ -31,10 +32,13 @@ internal sealed partial class CsvTotals(CsvHeader header, CsvOptions options, Cs
             hasAmount = true;
             if (double.TryParse(_numbers.Read(cell), CultureInfo.InvariantCulture, out var value) && value != 0)
             {
-                // 1, 2, 3 is hardly a sum, unless the row is also incomplete.
+                // Small whole numbers often add up by chance, as 1, 1, 1 and 3 do. A sum of two values counts only if
+                // the row is also incomplete.
                 var (sum, count) = _columns[at];
                 var isSum = Math.Abs(value - sum) <= Rounding * Math.Min(1, Math.Abs(value));
-                total ??= isSum && count >= (cells.Any(string.IsNullOrEmpty) ? 2 : 3) ? cell : null;
+                var isByChance = double.IsInteger(value) && Math.Abs(value) < MinWholeSum;
+                total ??=
+                    isSum && (cells.Any(string.IsNullOrEmpty) ? count >= 2 : count >= 3 && !isByChance) ? cell : null;
                 _columns[at] = (sum + value, count + 1);
             }
         }

@@ -9,15 +9,9 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal sealed partial class SerialDates(int place, string name)
 {
-    private const int Year2000 = 36_526;
-    private const int Year2040 = 51_136;
-    private const int MinCellsWithoutName = 3;
-
-    private readonly bool _isNamedAsDate = DateWord().IsMatch(name) && !NumberWord().IsMatch(name);
+    private readonly bool _isNamedAsDate = IsNamedAsDate(WordBoundary().Replace(name, " ").Trim());
     private (long Line, string Text, int Day)? _first;
-    private long _serials;
     private bool _hasDates;
-    private bool _hasDistantDay;
     private bool _isOther;
 
     internal void Add(long line, string?[] cells)
@@ -29,10 +23,7 @@ internal sealed partial class SerialDates(int place, string name)
 
         if (Serial().IsMatch(cell))
         {
-            var day = int.Parse(cell.AsSpan(0, 5), CultureInfo.InvariantCulture);
-            _first ??= (line, cell, day);
-            _hasDistantDay |= day is < Year2000 or >= Year2040;
-            _serials++;
+            _first ??= (line, cell, int.Parse(cell.AsSpan(0, 5), CultureInfo.InvariantCulture));
         }
         else
         {
@@ -43,8 +34,8 @@ internal sealed partial class SerialDates(int place, string name)
 
     internal void End(CsvWarnings warnings)
     {
-        var isLikely = _isNamedAsDate || _hasDates || (!_hasDistantDay && _serials >= MinCellsWithoutName);
-        if (isLikely && !_isOther && _first is var (line, text, day))
+        // The values alone are no evidence: salaries and postcodes have five digits too.
+        if ((_isNamedAsDate || _hasDates) && !_isOther && _first is var (line, text, day))
         {
             warnings.Add(
                 line,
@@ -55,20 +46,28 @@ internal sealed partial class SerialDates(int place, string name)
         }
     }
 
+    private static bool IsNamedAsDate(string words) => DateWord().IsMatch(words) && !NumberWord().IsMatch(words);
+
     /// <summary>Matches the days from 1927 to 2091, with or without a time of day.</summary>
     [GeneratedRegex(@"^[1-6][0-9]{4}([.,][0-9]+)?\z")]
     private static partial Regex Serial();
 
+    /// <summary>Matches what separates the words of <c>start_date</c>, <c>startDate</c> or <c>date2</c>.</summary>
+    [GeneratedRegex(@"\P{L}+|(?<=\p{Ll})(?=\p{Lu})")]
+    private static partial Regex WordBoundary();
+
+    /// <summary>Matches a whole word for a date, or a compound such as <c>startdate</c> or <c>Lieferdatum</c>.</summary>
     [GeneratedRegex(
-        @"(?i:date|datum|dato|fecha|time|day$|birth|born|created|joined|due$|expir|(^|[ _])(at|on|dob)$)|[a-z](At|On)$",
-        RegexOptions.CultureInvariant
+        @"\b((start|end|due|birth|order|ship|hire|invoice)?(date|time|day)|datetime|timestamp|\w*(datum|dato)|fecha"
+            + @"|birth|born|dob|created|updated|joined|expir(y|es|ed|ation))\b|\b(due|at|on)$",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
     )]
     private static partial Regex DateWord();
 
-    /// <summary>Matches the name of an id or a duration, which may contain a date word by chance.</summary>
+    /// <summary>Matches the name of an id, a duration or an amount, such as <c>time_ms</c>.</summary>
     [GeneratedRegex(
-        "(?i:timeout|[ _](id|ms|seconds|count)$)|[a-z](Id|ID|Ms|Seconds|Count)$",
-        RegexOptions.CultureInvariant
+        @"\b(id|no|by|ms|seconds|count)$|\b(amount|balance|total|per)\b",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
     )]
     private static partial Regex NumberWord();
 }
