@@ -45,6 +45,7 @@ public sealed class ImportTests : IAsyncLifetime
                 "a=é b=FF00"
             },
             { "", "", "0 rows written", "" },
+            { """[{"key":"a","value":"1","owner":"Ada"}]""", "--skip-column owner", "1 rows written", "a=1" },
             { "// by hand\n[{\"key\":\"a\",\"value\":\"1\",},]", "", "1 rows written", "a=1" },
             // As jq leaves them: line by line, or put together again.
             { """{"key":"a","flags":0,"value":"ODA4MA=="}""", "", "1 rows written", "a=8080" },
@@ -152,7 +153,13 @@ public sealed class ImportTests : IAsyncLifetime
                 ExitCodes.Usage,
                 "every value could be text or base64: specify --format"
             },
-            { """[{"flags":0}]""", "", ExitCodes.Usage, "it has no key" },
+            { """[{"flags":0}]""", "", ExitCodes.Usage, "it has no key: name the key field with --key" },
+            { """[{"key":"a","value":"1","owner":"Ada"}]""", "", ExitCodes.Usage, "'owner', which would be lost" },
+            { """{"key":"a","value":"1","value":"2"}""", "", ExitCodes.Usage, "'value' twice" },
+            { """{"key":"a","value":"1","Value":"2"}""", "", ExitCodes.Usage, "'Value' twice" },
+            { """[{"id":1,"items":[]}]""", "", ExitCodes.Ok, "'id' is not stored" },
+            { """{"key":"a","value":"1","revision":2,"new":1}""", "", ExitCodes.Ok, "'new' is read as an export's" },
+            { """{"key":"a","value":"1","created":"May"}""", "", ExitCodes.Ok, "'created' is read as an export's" },
             {
                 """{"key":"a","value":{"n":1}}""",
                 "",
@@ -290,7 +297,8 @@ public sealed class ImportTests : IAsyncLifetime
     private static async Task<List<string>> ReadAsync(Stream file)
     {
         var rows = new List<string>();
-        await foreach (var row in new ImportReader(file, format: null).ReadAsync(TestContext.Current.CancellationToken))
+        var reader = new ImportReader(file, format: null, new([], new(TextWriter.Null)));
+        await foreach (var row in reader.ReadAsync(TestContext.Current.CancellationToken))
         {
             rows.Add($"{row.Line} {row.Key} {row.Value.Length} {row.Error}");
         }

@@ -31,14 +31,14 @@ internal static class ImportCommand
         var format = new Option<ImportFormat?>("--format")
         {
             Description =
-                "The program that wrote the file, if raftctl can't detect it: raftctl (text), "
-                + "etcd (keys and values in base64), consul (values in base64) or csv.",
+                "The file's format, if raftctl can't detect it: csv, json or ndjson; or the program that exported it: "
+                + "raftctl (text), etcd (keys and values in base64) or consul (values in base64).",
             HelpName = "name",
         };
         var batch = new Option<bool>("--batch")
         {
             Description =
-                "Writes up to 1,000 rows in one revision, which is much faster. CSV is always written this way.",
+                "Writes up to 1,000 rows in one revision, which is much faster. CSV, --key and --generate-keys imply it.",
         };
         var keep = new Option<bool>("--keep-existing") { Description = "Does not overwrite existing rows." };
         var leased = new Option<bool>("--with-leased")
@@ -52,14 +52,11 @@ internal static class ImportCommand
         };
         var command = new Command(
             "import",
-            "Imports rows from a file: CSV with a header, or the output of 'raftctl list --json', 'etcdctl get "
-                + "--prefix -w json', or 'consul kv export'.\n"
-                + "That output may be filtered with jq.\n\n"
-                + "A row that expires gets the time that it had left (ttlMs). A row with a lease is left out if the "
-                + "file does not include that time.\n"
-                + "A file is read to its end before anything is written, so that a\n"
-                + "mistake in it changes nothing. Many rows are written at once. If two rows have the same key, the "
-                + "later one wins. If the import is interrupted, run it again.\n\n"
+            "Imports rows from CSV with a header, from a JSON array of objects, or from NDJSON.\n\n"
+                + "JSON needs --key or --generate-keys, unless it is the output of 'raftctl export', 'raftctl list "
+                + "--json', 'etcdctl get --prefix -w json' or 'consul kv export'.\n"
+                + "A file is checked to its end before anything is written. If two rows have the same key, the later "
+                + "one wins. If the import is interrupted, run it again.\n\n"
                 + "With --from-etcd it copies a running etcd instead, with its leases, and follows its changes. It "
                 + "takes ETCDCTL_CACERT, ETCDCTL_CERT,\n"
                 + "ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD as etcdctl does."
@@ -86,9 +83,18 @@ internal static class ImportCommand
                 result.AddError("--to requires --prefix, the key prefix to replace.");
             }
 
-            if (result.Given(format) is not (null or ImportFormat.Csv) && csvOptions.FirstIn(result) is { } forCsv)
+            var stated = result.Given(format);
+            if (stated is not (null or ImportFormat.Csv) && csvOptions.FirstIn(result, onlyForCsv: true) is { } forCsv)
             {
                 result.AddError($"{forCsv.Name} applies only to CSV, but --format specifies another format.");
+            }
+
+            if (
+                stated is ImportFormat.Raftctl or ImportFormat.Etcd or ImportFormat.Consul
+                && csvOptions.MakesKeys(result)
+            )
+            {
+                result.AddError("An export has its own keys: omit --format, or --key and --generate-keys.");
             }
 
             // The listed options apply only to files, so they are errors with --from-etcd.
@@ -134,43 +140,27 @@ internal static class ImportCommand
                         await terminal.Error.WriteLineAsync("Type the rows; Ctrl-D on a line of its own ends them.");
                     }
 
-                    await using var source =
+                    await using var input =
                         name == "-" ? terminal.In : await InputFile.OpenAsync(name, context.Cancellation);
-                    var csv = csvOptions.From(parsed);
-                    var isCsv = parsed.GetValue(format) is { } stated
-                        ? stated is ImportFormat.Csv
-                        : csvOptions.FirstIn(parsed.CommandResult) is not null || LooksLikeCsv(name, source);
-                    var import = new FileImport(
-                        context,
-                        client,
-                        plan with
-                        {
-                            Batches = isCsv || parsed.GetValue(batch),
-                        },
-                        source,
-                        csv.Encoding,
-                        canRewind: name != "-" && source.CanSeek
-                    );
-                    return isCsv ? await import.CsvAsync(csv) : await import.JsonAsync(parsed.GetValue(format));
+                    await using var source = new ImportSource(name, input);
+                    var options = csvOptions.From(parsed);
+                    var stated = parsed.GetValue(format);
+                    var isCsv = stated is null
+                        ? csvOptions.FirstIn(parsed.CommandResult, onlyForCsv: true) is not null
+                            || await source.IsCsvAsync(
+                                csvOptions.FirstIn(parsed.CommandResult) is not null,
+                                context.Cancellation
+                            )
+                        : stated is ImportFormat.Csv;
+                    plan = plan with { Batches = isCsv || options.MakesKeys || parsed.GetValue(batch) };
+                    var import = new FileImport(context, client, plan, source, options);
+                    return isCsv ? await import.CsvAsync()
+                        : options.MakesKeys ? await import.ObjectsAsync()
+                        : await import.ExportAsync(stated is ImportFormat.Json or ImportFormat.Ndjson ? null : stated);
                 },
                 static options => options with { GatherWrites = true }
             )
         );
         return command;
-    }
-
-    /// <summary>Whether a file's name says CSV, and its first character does not say JSON.</summary>
-    private static bool LooksLikeCsv(string name, Stream source)
-    {
-        if (!source.CanSeek || Path.GetExtension(name).ToUpperInvariant() is not (".CSV" or ".TSV"))
-        {
-            return false;
-        }
-
-        // The reader skips a byte order mark.
-        using var text = new StreamReader(source, leaveOpen: true);
-        var first = text.Read();
-        source.Position = 0;
-        return first is not ('{' or '[');
     }
 }

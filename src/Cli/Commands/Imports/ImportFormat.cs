@@ -14,4 +14,10 @@ internal enum ImportFormat
 
     /// <summary>A spreadsheet's or a database's: a header, and a cell for each column.</summary>
     Csv,
+
+    /// <summary>Any program's: objects, in an array or one after another. They may be in one of the formats above.</summary>
+    Json,
+
+    /// <summary>The same as <see cref="Json"/>, under the other name that <c>export</c> has for it.</summary>
+    Ndjson,
 }

@@ -53,7 +53,7 @@ internal sealed record ImportPlan(
             { Error: { } error } => error,
             { IsObject: true } when !HasColumns => "it has columns: specify the target table with --table",
             { IsObject: false } when HasColumns =>
-                $"it has no columns, and so can't be imported into the table {Table}",
+                $"it has no columns, and so can't be imported into the table {Table}: --key key makes each object a row",
             { Key.Length: 0 } => "its key is empty",
             _ => ValidateKey(KeyOf(row)),
         };

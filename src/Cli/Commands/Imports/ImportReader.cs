@@ -12,15 +12,18 @@ namespace RaftCluster.Cli;
 /// </summary>
 /// <param name="file">The file's text, in UTF-8.</param>
 /// <param name="format">The file's format; null to detect it.</param>
-internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportReader
+/// <param name="fields">Rejects a row that has more than an export's fields.</param>
+internal sealed class ImportReader(Stream file, ImportFormat? format, ExportedFields fields) : IImportReader
 {
+    internal const string UnpairedSurrogate = "it has an unpaired surrogate, which is not valid Unicode";
+
     /// <summary>The maximum number of rows to buffer while the format is undetermined.</summary>
     private const int MaxUncertain = 1_000;
 
     /// <summary>About 3,000 years, which still fits a <see cref="TimeSpan"/>.</summary>
     private const double MaxTtlMs = 1e14;
 
-    private readonly JsonRecords _records = new(file);
+    private readonly JsonRecords _records = new(file, fields);
     private readonly FormatDetector _detector = new(format);
 
     public SortedSet<ImportFormat> Formats { get; } = [];
@@ -76,20 +79,22 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
         _ = Formats.Add(format);
         try
         {
-            return format switch
+            var row = format switch
             {
                 ImportFormat.Etcd => Etcd(record),
                 ImportFormat.Consul => Consul(record),
                 _ => Raftctl(record),
             };
+            return row with
+            {
+                Element = record.Element,
+                Error = (row.Key.Length > 0 ? fields.Check(record) : null) ?? row.Error,
+            };
         }
         catch (InvalidOperationException)
         {
             // The parser throws this for a string with invalid UTF-16.
-            return new ImportedRow(record.Line, "", default)
-            {
-                Error = "it has an unpaired surrogate, which is not valid Unicode",
-            };
+            return new ImportedRow(record.Line, "", default) { Element = record.Element, Error = UnpairedSurrogate };
         }
     }
 
@@ -250,9 +255,9 @@ internal sealed class ImportReader(Stream file, ImportFormat? format) : IImportR
         new(record.Line, "", default)
         {
             Error = record.Value.TryGetProperty("changes", out _)
-                ? "it is a change event from 'raftctl watch --json', not a row: export rows with 'raftctl list "
-                    + "--json'"
-                : "it has no key",
+                ? "it is a change event from 'raftctl watch --json', not a row: export rows with 'raftctl export'"
+                : "it has no key: name the key field with --key, or use --generate-keys. "
+                    + JsonObjectReader.DescribeFields(record.Value),
         };
 
     /// <summary>A member that is a JSON string; null when there is none.</summary>

@@ -353,9 +353,9 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         };
 
     internal static string DescribeRow(ImportedRow row) =>
-        row.Key.Length == 0
-            ? string.Create(CultureInfo.InvariantCulture, $"The row on line {row.Line}")
-            : string.Create(CultureInfo.InvariantCulture, $"The row '{RowText.Escaped(row.Key)}' on line {row.Line}");
+        (row.Key.Length == 0 ? "The row" : $"The row '{RowText.Escaped(row.Key)}'")
+        + string.Create(CultureInfo.InvariantCulture, $" on line {row.Line}")
+        + (row.Element is { } element ? string.Create(CultureInfo.InvariantCulture, $" (element {element})") : "");
 
     private static string Rows(long count) =>
         string.Create(CultureInfo.InvariantCulture, $"{count} {(count == 1 ? "row was" : "rows were")}");
@@ -434,6 +434,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             ImportFormat.Etcd => "etcd's rows (keys and values in base64)",
             ImportFormat.Consul => "Consul's rows (values in base64)",
             ImportFormat.Csv => "CSV",
+            ImportFormat.Json => "JSON objects",
             _ => "raftctl's rows (keys and values as text)",
         };
 

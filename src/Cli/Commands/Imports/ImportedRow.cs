@@ -6,6 +6,9 @@ namespace RaftCluster.Cli;
 /// <param name="Value">Its bytes, or its JSON object.</param>
 internal sealed record ImportedRow(long Line, string Key, ReadOnlyMemory<byte> Value)
 {
+    /// <summary>Its number among the rows of a JSON array, from 1. An array may have all rows on one line.</summary>
+    internal long? Element { get; init; }
+
     /// <summary>The value's media type; null for none.</summary>
     internal string? ContentType { get; init; }
 
@@ -20,13 +23,16 @@ internal sealed record ImportedRow(long Line, string Key, ReadOnlyMemory<byte> V
     /// </summary>
     internal bool IsListed { get; init; }
 
+    /// <summary>Whether the key is from the key column of a CSV export, so that a table may have generated it.</summary>
+    internal bool HasExportedKey { get; init; }
+
     /// <summary>Whether the row belongs to a table with columns rather than to kv.</summary>
     internal bool IsObject { get; init; }
 
     /// <summary>Whether the row had Consul flags, which have no equivalent here.</summary>
     internal bool HasFlags { get; init; }
 
-    /// <summary>Whether an earlier row of the same CSV file has its key.</summary>
+    /// <summary>Whether an earlier row of the same file has its key.</summary>
     internal bool RepeatsKey { get; init; }
 
     /// <summary>Why the row can't be written; null if it is valid.</summary>

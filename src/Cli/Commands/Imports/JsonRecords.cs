@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
 
@@ -8,7 +9,8 @@ namespace RaftCluster.Cli;
 /// <param name="Value">The object.</param>
 /// <param name="Line">The line on which it begins, from 1.</param>
 /// <param name="Container">The JSON container that holds it.</param>
-internal readonly record struct JsonRecord(JsonElement Value, long Line, RecordContainer Container);
+/// <param name="Element">Its number among the file's objects, from 1; null if it is not in an array.</param>
+internal readonly record struct JsonRecord(JsonElement Value, long Line, RecordContainer Container, long? Element);
 
 internal enum RecordContainer
 {
@@ -27,9 +29,14 @@ internal enum RecordContainer
 /// Streams the JSON objects of a file that may be rows: at the top level, in arrays, or in responses of etcd and of a
 /// node. Its memory use is bounded by the largest record.
 /// </summary>
-internal sealed class JsonRecords(Stream file)
+/// <param name="file">The file's text, in UTF-8.</param>
+/// <param name="export">Checks the fields of responses; null if every object is a record.</param>
+internal sealed class JsonRecords(Stream file, ExportedFields? export)
 {
     private const int FirstBuffer = 64 << 10;
+
+    /// <summary>It fits the longest key and value, even if each of their bytes is escaped.</summary>
+    private const int MaxRecordBytes = 48 << 20;
 
     // The arrays and responses that are open at the current position, the innermost on top.
     private readonly Stack<Within> _within = new();
@@ -40,6 +47,7 @@ internal sealed class JsonRecords(Stream file)
     private int _length;
     private bool _isEnd;
     private long _line = 1;
+    private long _objects;
 
     // Tolerate harmless hand edits: trailing commas and comments.
     private JsonReaderState _state = new(
@@ -93,9 +101,17 @@ internal sealed class JsonRecords(Stream file)
     private async Task FillAsync(CancellationToken cancellation)
     {
         var buffered = _length - _begin;
+        if (buffered >= MaxRecordBytes)
+        {
+            throw new InvalidDataException(
+                $"the value that begins on or after line {_line} has more than {MaxRecordBytes >> 20} MiB, which is "
+                    + "too much for a row: if it contains the rows, extract them first, for example with jq"
+            );
+        }
+
         // For a large record, double the buffered data, so that it is reparsed only a few times.
-        var minBytes = buffered > FirstBuffer ? buffered : 1;
-        var capacity = Math.Max(FirstBuffer, 2 * buffered);
+        var minBytes = buffered > FirstBuffer ? Math.Min(buffered, MaxRecordBytes - buffered) : 1;
+        var capacity = Math.Clamp(2 * buffered, FirstBuffer, MaxRecordBytes);
         if (_buffer.Length < capacity)
         {
             Array.Resize(ref _buffer, capacity);
@@ -192,7 +208,7 @@ internal sealed class JsonRecords(Stream file)
                 _ = _within.Pop();
                 return (true, null);
             case JsonTokenType.StartObject:
-                var isResponse = IsResponse(reader);
+                var isResponse = export is null ? false : IsResponse(reader);
                 if (isResponse is true)
                 {
                     _within.Push(Within.Response);
@@ -202,8 +218,9 @@ internal sealed class JsonRecords(Stream file)
                 return isResponse is null ? (false, null) : TakeObject(ref reader);
             default:
                 throw new InvalidDataException(
-                    $"line {LineOf(reader)} has {Named(reader.TokenType)} where a row is expected, "
-                        + $"which is a JSON object with a key and a value"
+                    $"line {LineOf(reader)} has {Named(reader.TokenType)} where a row is expected"
+                        + (_objects > 0 ? $", after object {_objects}" : "")
+                        + ": each row must be a JSON object"
                 );
         }
     }
@@ -224,7 +241,8 @@ internal sealed class JsonRecords(Stream file)
         }
 
         var container = _within.TryPeek(out var within) ? ContainerOf(within) : RecordContainer.File;
-        return (true, new JsonRecord(value!.Value, line, container));
+        _objects++;
+        return (true, new JsonRecord(value!.Value, line, container, _within.Count > 0 ? _objects : null));
     }
 
     private static RecordContainer ContainerOf(Within within) =>
@@ -245,6 +263,7 @@ internal sealed class JsonRecords(Stream file)
             return true;
         }
 
+        export!.CheckResponse(LineOf(reader), Encoding.UTF8.GetString(reader.ValueSpan));
         var isEtcd = reader.ValueTextEquals("kvs"u8);
         var isNode = reader.ValueTextEquals("items"u8);
         var saysMore = reader.ValueTextEquals("more"u8) || reader.ValueTextEquals("next"u8);

@@ -53,7 +53,13 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             return await SendAsync(key, row, options, isStopped);
         }
         catch (RaftClusterException rejected)
-            when (row.IsListed && rejected is { Code: "too-large" or "absent", Outcome: Outcome.NotApplied })
+            when (rejected.Outcome is Outcome.NotApplied
+                && (
+                    row.IsListed
+                        ? rejected.Code is "too-large" or "absent"
+                        : row.HasExportedKey && rejected.Code is "absent"
+                )
+            )
         {
             try
             {

@@ -54,8 +54,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
         catch (InvalidDataException noHeader) when (start.AsSpan().TrimStart("[ \t\r\n"u8).StartsWith("{"u8))
         {
             throw new InvalidDataException(
-                "the file is JSON, but options such as --key and --create are only for CSV. Omit them, and write each "
-                    + """row as {"key":…,"value":…}, for example with jq -c '{key: .id | tostring, value: .}'""",
+                "the file is JSON, but its name or an option is for CSV: specify --format json",
                 noHeader
             );
         }

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Makes the keys of a CSV file's rows, and notices repeated ones.</summary>
+/// <summary>Makes the keys of a file's rows, and notices repeated ones.</summary>
 internal sealed class CsvKeys(int[] places, CsvOptions options)
 {
     /// <summary>Bounds the memory of an import that only counts repeated keys.</summary>
@@ -24,8 +24,20 @@ internal sealed class CsvKeys(int[] places, CsvOptions options)
             _ => string.Join('/', places.Select(at => Escaped(cells[at] ?? ""))),
         };
 
+    /// <summary>Marks a valid row whose key an earlier row had, and rejects it if keys must be unique.</summary>
+    internal ImportedRow Checked(ImportedRow row) =>
+        row is { Error: null, Key.Length: > 0 } && Repeats(row.Key)
+            ? row with
+            {
+                RepeatsKey = true,
+                Error = options.HasUniqueKeys
+                    ? "an earlier row has the same key: for a composite key, list several columns in --key"
+                    : null,
+            }
+            : row;
+
     /// <summary>Remembers a key, and returns whether an earlier row had it.</summary>
-    internal bool Repeats(string key)
+    private bool Repeats(string key)
     {
         if (options.Generated is not null)
         {

@@ -18,7 +18,7 @@ internal static class CsvListing
     {
         if (name == "kv")
         {
-            throw new ArgumentException("kv has no columns: 'raftctl list --json' exports it.");
+            throw new ArgumentException("kv has no columns: 'raftctl export kv' writes it as JSON.");
         }
 
         var table = options.Revision is { } revision
@@ -29,9 +29,7 @@ internal static class CsvListing
             return context.Fail(ExitCodes.NotFound, "table-absent", $"there is no table '{name}'");
         }
 
-        string[] names = [.. table.Columns?.Select(static column => column.Name) ?? [CsvReader.WholeRow]];
-        string[] headings = [CsvCell.KeyHeading(names), .. query.KeysOnly ? [] : names];
-        var header = string.Join(',', headings.Select(heading => CsvCell.Write(heading, guard)));
+        var header = HeaderOf(table, guard, query.KeysOnly);
         await context.Terminal.Out.WriteAsync($"{(hasByteOrderMark ? "\uFEFF" : "")}{header}\n");
         return await Listing.PrintAsync(
             context,
@@ -44,7 +42,14 @@ internal static class CsvListing
         );
     }
 
-    private static string LineOf(Row row, TableDefinition table, CsvGuard guard)
+    internal static string HeaderOf(TableDefinition table, CsvGuard guard, bool keysOnly)
+    {
+        string[] names = [.. table.Columns?.Select(static column => column.Name) ?? [CsvReader.WholeRow]];
+        string[] headings = [CsvCell.KeyHeading(names), .. keysOnly ? [] : names];
+        return string.Join(',', headings.Select(heading => CsvCell.Write(heading, guard)));
+    }
+
+    internal static string LineOf(Row row, TableDefinition table, CsvGuard guard)
     {
         using var json = JsonDocument.Parse(row.Value);
         var cells = table.Columns?.Select(column =>

@@ -16,13 +16,14 @@ internal enum CsvEscapes
 }
 
 /// <summary>
-/// The options of an import that only CSV has; <see cref="CsvOptionsOf"/> describes them. Null means that the user has
+/// How an import makes rows of CSV or JSON; <see cref="CsvOptionsOf"/> describes them. Null means that the user has
 /// not chosen, so a doubtful cell gets a warning or is rejected.
 /// </summary>
 internal sealed record CsvOptions
 {
     internal string? Key { get; init; }
     internal GeneratedKeys? Generated { get; init; }
+    internal bool MakesKeys => Key is not null || Generated is not null;
     internal bool HasUniqueKeys { get; init; }
     internal bool Creates { get; init; }
     internal Column[] Columns { get; init; } = [];

@@ -11,74 +11,80 @@ internal sealed class CsvOptionsOf
     private readonly Option<string?> _key = Of<string?>(
         "--key",
         "column",
-        "the key column, or several, such as year,month. '#1' is the first column. Default: key."
+        "The column or JSON field with the keys, or several, such as year,month. In CSV, '#1' is the first column, "
+            + "and the default is key."
     );
     private readonly Option<GeneratedKeys?> _generated = Of<GeneratedKeys?>(
         "--generate-keys",
         "number|uuid",
-        "gives each row its number in the file as its key, or a new UUID."
+        "Gives each row its number in the file as its key, or a new UUID."
     );
-    private readonly Option<bool> _unique = Of<bool>("--unique-keys", null, "rejects a row that repeats a key.");
+    private readonly Option<bool> _unique = Of<bool>("--unique-keys", null, "Rejects a row that repeats a key.");
     private readonly Option<bool> _create = Of<bool>(
         "--create",
         null,
-        "creates the table if it is missing, with columns that fit the file."
+        "Creates the table if it is missing, with columns that fit the file."
     );
     private readonly Option<Column[]> _columns = Of<Column[]>(
         "--column",
         "name:type",
-        "the type that --create gives a column. It may be repeated."
+        "The type that --create gives a column. It may be repeated."
     );
     private readonly Option<string[]> _skipped = Of<string[]>(
         "--skip-column",
         "column",
-        "leaves a column out. It may be repeated."
+        "Leaves a column or JSON field out. It may be repeated."
     );
     private readonly Option<bool> _replace = Of<bool>(
         "--replace",
         null,
-        "resets the columns that the file lacks, in the rows that it overwrites."
+        "Resets the columns that the file lacks, in the rows that it overwrites."
     );
     private readonly Option<string?> _encoding = Of<string?>(
         "--encoding",
         "name",
-        "the encoding, such as windows-1252. Default: UTF-8 or UTF-16."
+        "The encoding, such as windows-1252. Default: UTF-8 or UTF-16."
     );
-    private readonly Option<int?> _header = Of<int?>("--header-line", "line", "the line number of the header.");
+    private readonly Option<int?> _header = Of<int?>(
+        "--header-line",
+        "line",
+        "For CSV: the line number of the header."
+    );
     private readonly Option<string?> _separator = Of<string?>(
         "--separator",
         "sign",
-        "the delimiter character, or 'tab'."
+        "For CSV: the delimiter character, or 'tab'."
     );
     private readonly Option<CsvEscapes?> _escapes = Of<CsvEscapes?>(
         "--escapes",
         "backslash|none",
-        @"backslash reads PostgreSQL's text format, with \N and \n and without quotes."
+        @"For CSV: backslash reads PostgreSQL's text format, with \N and \n and without quotes."
     );
     private readonly Option<CsvGuard?> _guard = Of<CsvGuard?>(
         "--guard",
         "formulas|all|none",
-        "which cells the export escaped with a leading apostrophe, which the import removes. Default: formulas."
+        "For CSV: which cells the export escaped with a leading apostrophe, which the import removes. "
+            + "Default: formulas."
     );
     private readonly Option<string[]> _nulls = Of<string[]>(
         "--null",
         "text",
-        "a word that counts as an empty cell, such as NA. It may be repeated."
+        "For CSV: a word that counts as an empty cell, such as NA. It may be repeated."
     );
     private readonly Option<DecimalMark?> _mark = Of<DecimalMark?>(
         "--decimal",
         "point|comma",
-        "whether numbers have a decimal point or comma. Thousands may then be separated."
+        "For CSV: whether numbers have a decimal point or comma. Thousands may then be separated."
     );
     private readonly Option<string?> _zone = Of<string?>(
         "--time-zone",
         "zone",
-        "the zone of times without an offset: UTC, +01:00 or Europe/Oslo."
+        "For CSV: the zone of times without an offset: UTC, +01:00 or Europe/Oslo."
     );
     private readonly Option<DateOrder?> _order = Of<DateOrder?>(
         "--date-order",
         "dmy|mdy",
-        "whether 01/02/2027 begins with its day or its month."
+        "For CSV: whether 01/02/2027 begins with its day or its month."
     );
 
     internal CsvOptionsOf(Command command)
@@ -103,31 +109,19 @@ internal sealed class CsvOptionsOf
     }
 
     internal Option[] All =>
-        [
-            _key,
-            _generated,
-            _unique,
-            _create,
-            _columns,
-            _skipped,
-            _replace,
-            _encoding,
-            _header,
-            _separator,
-            _escapes,
-            _guard,
-            _nulls,
-            _mark,
-            _zone,
-            _order,
-        ];
+        [_key, _generated, _unique, _create, _columns, _skipped, _replace, _encoding, .. OnlyForCsv];
+
+    private Option[] OnlyForCsv => [_header, _separator, _escapes, _guard, _nulls, _mark, _zone, _order];
 
     /// <summary>The first of these options that is in effect; null for none.</summary>
-    internal Option? FirstIn(CommandResult result) =>
+    internal Option? FirstIn(CommandResult result, bool onlyForCsv = false) =>
         Array.Find(
-            All,
+            onlyForCsv ? OnlyForCsv : All,
             option => option is Option<bool> flag ? result.Given(flag) : result.GetResult(option) is { Implicit: false }
         );
+
+    internal bool MakesKeys(CommandResult result) =>
+        result.GetResult(_key) is not null || result.GetResult(_generated) is not null;
 
     /// <exception cref="ArgumentException">An encoding, a separator or a zone is unknown.</exception>
     internal CsvOptions From(ParseResult parsed) =>
@@ -158,7 +152,7 @@ internal sealed class CsvOptionsOf
         };
 
     private static Option<T> Of<T>(string name, string? value, string description) =>
-        new(name) { Description = $"For CSV: {description}", HelpName = value };
+        new(name) { Description = description, HelpName = value };
 
     private static Encoding? EncodingOf(string name)
     {

@@ -34,23 +34,9 @@ internal sealed class CsvReader(
         var file = await CsvFile.OpenAsync(text, names, options, warnings, cancellation);
         var header = file.Header;
         var places = MatchColumns(header, [.. columns], names);
-        if (options.Generated is GeneratedKeys.Number && await mayLoseValues())
-        {
-            throw new InvalidDataException(
-                "the table has rows, and the generated row numbers could overwrite them: use --replace to "
-                    + "allow that, or --generate-keys uuid to add new rows"
-            );
-        }
-
         if (places.Count < names.Length && options.Generated is null && await mayLoseValues())
         {
-            var lacking = string.Join(", ", names.Except(places.Select(static place => place.Column.Name)));
-            throw header.Error(
-                $"lacks {RowText.Printable(lacking)}, so existing rows would lose "
-                    + "their values there: "
-                    + (table.Leaderless is null ? "--keep-existing writes only new rows, and " : "")
-                    + "--replace resets those columns"
-            );
+            throw header.Error(DescribeLoss(names.Except(places.Select(static place => place.Column.Name)), table));
         }
 
         var values = new CsvValues(header.Separator, options);
@@ -99,23 +85,25 @@ internal sealed class CsvReader(
             var value = table.Columns is null
                 ? Encoding.UTF8.GetBytes(cells[places[0].At] ?? "")
                 : buffer.WrittenSpan.ToArray();
-            var key = keys.Next(cells);
-            var repeats = error is null && key.Length > 0 && keys.Repeats(key);
-            error ??=
-                repeats && options.HasUniqueKeys
-                    ? "an earlier row has the same key: for a composite key, list several columns in --key"
-                    : null;
-            yield return new ImportedRow(line, key, value)
-            {
-                IsObject = true,
-                RepeatsKey = repeats,
-                Error = error,
-            };
+            yield return keys.Checked(
+                new ImportedRow(line, keys.Next(cells), value)
+                {
+                    IsObject = true,
+                    HasExportedKey = !options.MakesKeys,
+                    Error = error,
+                }
+            );
         }
 
         totals.End();
         dates.ForEach(column => column.End(warnings));
     }
+
+    /// <summary>Says why a file that lacks some columns may not overwrite rows, and what to do.</summary>
+    internal static string DescribeLoss(IEnumerable<string> lacking, TableDefinition table) =>
+        $"lacks {RowText.Printable(string.Join(", ", lacking))}, so existing rows would lose their values there: "
+        + (table.Leaderless is null ? "--keep-existing writes only new rows, and " : "")
+        + "--replace resets those columns";
 
     /// <summary>
     /// Matches the file's headings with the table's columns, and returns each column with its index in a record. It

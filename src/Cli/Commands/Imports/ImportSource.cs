@@ -1,0 +1,94 @@
+using System.Text;
+using System.Text.RegularExpressions;
+
+namespace RaftCluster.Cli;
+
+/// <summary>The file or pipe that an import reads.</summary>
+/// <param name="name">The file's name; <c>-</c> for standard input.</param>
+/// <param name="input">Its bytes. The caller closes this stream.</param>
+internal sealed partial class ImportSource(string name, Stream input) : IAsyncDisposable
+{
+    private const int StartBytes = 4 << 10;
+
+    private FileStream? _copy;
+
+    internal Stream Stream { get; private set; } = input;
+
+    internal bool CanRewind => (name != "-" || _copy is not null) && Stream.CanSeek;
+
+    /// <summary>Decides between CSV and JSON, for a user who has stated no format.</summary>
+    /// <param name="hasOptions">Whether an option was given that CSV and JSON share, such as <c>--key</c>.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    internal async Task<bool> IsCsvAsync(bool hasOptions, CancellationToken cancellation)
+    {
+        var extension = Path.GetExtension(name).ToUpperInvariant();
+        if (extension is ".CSV" or ".TSV")
+        {
+            return hasOptions || (CanRewind && await PeekAsync(cancellation) is not ['{' or '[', ..]);
+        }
+
+        if (!hasOptions)
+        {
+            return false;
+        }
+
+        // A heading may begin with a bracket too, as in [id],[name]. So without a name, look for the first object.
+        var start = await PeekAsync(cancellation);
+        return extension is ".JSON" or ".NDJSON" or ".JSONL"
+            ? start.AsSpan().TrimStart() is not ([] or ['{' or '[' or '/', ..])
+            : !JsonStart().IsMatch(start);
+    }
+
+    /// <summary>Copies a pipe to a temporary file that only this user can read.</summary>
+    internal async Task MakeRewindableAsync(CommandContext context)
+    {
+        if (CanRewind)
+        {
+            return;
+        }
+
+        var path = Path.GetTempFileName();
+        _copy = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.Delete);
+
+        // The open file stays readable, and nothing is left even if this process is killed.
+        File.Delete(path);
+        Stream = await new ProgressLine(context.Terminal).WhileAsync(
+            CopyAsync(_copy),
+            static () => "reading the input"
+        );
+
+        async Task<Stream> CopyAsync(FileStream copy)
+        {
+            await Stream.CopyToAsync(copy, context.Cancellation);
+            copy.Position = 0;
+            return copy;
+        }
+    }
+
+    public ValueTask DisposeAsync() => _copy?.DisposeAsync() ?? ValueTask.CompletedTask;
+
+    /// <summary>Returns the first characters without consuming them. Only those of ASCII are decoded.</summary>
+    private async Task<string> PeekAsync(CancellationToken cancellation)
+    {
+        var start = new byte[StartBytes];
+        var count = await Stream.ReadAtLeastAsync(start, start.Length, throwOnEndOfStream: false, cancellation);
+        if (CanRewind)
+        {
+            Stream.Position = 0;
+        }
+        else
+        {
+            Stream = new PrefixedStream(start.AsMemory(0, count), Stream);
+        }
+
+        // Without its zeros and the bytes of a byte-order mark, ASCII is the same in UTF-8 and UTF-16.
+        return Encoding
+            .Latin1.GetString(start, 0, count)
+            .Replace("\0", "", StringComparison.Ordinal)
+            .TrimStart('\xEF', '\xBB', '\xBF', '\xFF', '\xFE');
+    }
+
+    /// <summary>Matches brackets and comments, followed by the start of an object or the end of an empty array.</summary>
+    [GeneratedRegex(@"\A(?>[\s\[]|//.*|/\*(?s:.*?)\*/)*(\{\s*([""}]|/[/*])|\]\s*\z)")]
+    private static partial Regex JsonStart();
+}

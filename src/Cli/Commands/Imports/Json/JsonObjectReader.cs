@@ -1,0 +1,248 @@
+using System.Buffers;
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using RaftCluster.Client;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Cli;
+
+/// <summary>Reads each object of a JSON file as a row of a table. It converts no value.</summary>
+/// <param name="text">The file's text, in UTF-8.</param>
+/// <param name="table">The table that the rows must fit.</param>
+/// <param name="options">The keys of the rows, and the fields to leave out.</param>
+/// <param name="mayLoseValues">Whether the import may overwrite rows, which lose the columns that it lacks.</param>
+/// <param name="isChecked">Whether the whole file is read before anything is written.</param>
+internal sealed class JsonObjectReader(
+    Stream text,
+    TableDefinition table,
+    CsvOptions options,
+    Func<Task<bool>> mayLoseValues,
+    bool isChecked
+) : IImportReader
+{
+    // Nodes reject such rows too, but only after the rows before them are written.
+    private static readonly JsonDocumentOptions _strict = new()
+    {
+        AllowDuplicateProperties = false,
+        MaxDepth = 48,
+        AllowTrailingCommas = true,
+        CommentHandling = JsonCommentHandling.Skip,
+    };
+
+    private readonly Dictionary<string, Column>? _columns = table.Columns?.ToDictionary(static column => column.Name);
+    private readonly Column[] _required =
+    [
+        .. (table.Columns ?? []).Where(static column => column is { Nullable: false, Default: null }),
+    ];
+
+    // The columns and the skipped fields that no object has had so far.
+    private readonly HashSet<string> _unseenColumns = [.. (table.Columns ?? []).Select(static column => column.Name)];
+    private readonly HashSet<string> _unseenSkipped = [.. options.Skipped];
+
+    private string[] _keyNames = [];
+    private CsvKeys? _keys;
+
+    public SortedSet<ImportFormat> Formats { get; } = [ImportFormat.Json];
+
+    public bool HasMore => false;
+
+    public async IAsyncEnumerable<ImportedRow> ReadAsync([EnumeratorCancellation] CancellationToken cancellation)
+    {
+        var buffer = new ArrayBufferWriter<byte>();
+        await using var json = new Utf8JsonWriter(
+            buffer,
+            new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
+        );
+        var hasRows = false;
+        await foreach (var record in new JsonRecords(text, export: null).ReadAsync(cancellation))
+        {
+            buffer.ResetWrittenCount();
+            json.Reset();
+            var row = Read(record, json, buffer);
+
+            // Rows from a pipe are written as they arrive, so the first valid one stands for all.
+            if (!isChecked && !hasRows && row.Error is null)
+            {
+                await CheckNamesAsync("the first object");
+            }
+
+            hasRows |= row.Error is null;
+            yield return row;
+        }
+
+        if (isChecked && hasRows)
+        {
+            await CheckNamesAsync("the file");
+        }
+    }
+
+    /// <summary>The type of the column that holds exactly a value's kind; null for JSON's null.</summary>
+    internal static ColumnType? TypeOf(JsonElement value) =>
+        value.ValueKind switch
+        {
+            JsonValueKind.String => ColumnType.Text,
+            JsonValueKind.Number => ColumnType.Number,
+            JsonValueKind.True or JsonValueKind.False => ColumnType.Boolean,
+            JsonValueKind.Object => ColumnType.Object,
+            JsonValueKind.Array => ColumnType.Array,
+            _ => null,
+        };
+
+    /// <summary>Lists an object's fields for a message, and says how to get at rows that it only wraps.</summary>
+    internal static string DescribeFields(JsonElement item)
+    {
+        var names = string.Join(", ", item.EnumerateObject().Take(100).Select(static field => field.Name));
+        var wrapper = item.EnumerateObject()
+            .Where(static field =>
+                field.Value.ValueKind is JsonValueKind.Array
+                && field.Value.EnumerateArray().FirstOrDefault().ValueKind is JsonValueKind.Object
+            )
+            .Select(static field => field.Name)
+            .FirstOrDefault();
+        return $"It has {(names.Length == 0 ? "no fields" : CsvFile.Show(names))}"
+            + (
+                wrapper is null ? ""
+                : wrapper.Length is > 0 and < 100 && wrapper.All(char.IsAsciiLetter)
+                    ? $". If the rows are in '{wrapper}', extract them first, as with: jq .{wrapper} FILE"
+                : $". If the rows are in {CsvFile.Show(wrapper)}, extract them first, for example with jq"
+            );
+    }
+
+    private async Task CheckNamesAsync(string source)
+    {
+        // A mistyped name would import the field that was to be left out.
+        if (_unseenSkipped.FirstOrDefault() is { } skipped)
+        {
+            throw new InvalidDataException($"{source} has no field {CsvFile.Show(skipped)}, which --skip-column names");
+        }
+
+        if (_unseenColumns.Count > 0 && options.Generated is null && await mayLoseValues())
+        {
+            throw new InvalidDataException($"{source} {CsvReader.DescribeLoss(_unseenColumns, table)}");
+        }
+    }
+
+    private ImportedRow Read(JsonRecord record, Utf8JsonWriter json, ArrayBufferWriter<byte> buffer)
+    {
+        var row = new ImportedRow(record.Line, "", default) { IsObject = true, Element = record.Element };
+        try
+        {
+            var keys = _keys ??= KeysOf(record.Value);
+            var cells = new string?[_keyNames.Length];
+            var keyError = ReadKey(record.Value, cells);
+            row = row with { Key = keys.Next(cells) };
+            JsonDocument.Parse(JsonMarshal.GetRawUtf8Value(record.Value).ToArray(), _strict).Dispose();
+            if ((keyError ?? Write(record.Value, json)) is { } error)
+            {
+                return row with { Error = error };
+            }
+
+            return keys.Checked(row with { Value = buffer.WrittenSpan.ToArray() });
+        }
+        catch (JsonException rejected)
+        {
+            // Only the error about nesting has a position.
+            return row with
+            {
+                Error = rejected.LineNumber is null
+                    ? $"it has a field name twice in one object: remove or rename one. {rejected.Message}"
+                    : $"it has more than {_strict.MaxDepth} levels of objects and arrays: flatten it",
+            };
+        }
+        catch (InvalidOperationException)
+        {
+            return row with { Error = ImportReader.UnpairedSurrogate };
+        }
+    }
+
+    private CsvKeys KeysOf(JsonElement first)
+    {
+        _keyNames =
+            options.Key is not { } key ? []
+            : first.TryGetProperty(key, out _) ? [key]
+            : key.Split(',');
+        return new CsvKeys([.. Enumerable.Range(0, _keyNames.Length)], options);
+    }
+
+    /// <summary>Fills in the parts of an object's key. Returns what is wrong with them, or null.</summary>
+    private string? ReadKey(JsonElement item, string?[] cells)
+    {
+        foreach (var (at, name) in _keyNames.Index())
+        {
+            if (!item.TryGetProperty(name, out var part))
+            {
+                return $"it has no field {CsvFile.Show(name)}: specify another with --key, or use --generate-keys. "
+                    + DescribeFields(item);
+            }
+
+            if (part.ValueKind is JsonValueKind.Object or JsonValueKind.Array)
+            {
+                return $"its key field {CsvFile.Show(name)} is not a string or a number: specify another with --key, "
+                    + "or use --generate-keys";
+            }
+
+            cells[at] = part.ValueKind is JsonValueKind.String or JsonValueKind.Null
+                ? part.GetString()
+                : part.GetRawText();
+        }
+
+        return null;
+    }
+
+    /// <summary>Writes the fields of an object that go into the table. Returns what is wrong with them, or null.</summary>
+    private string? Write(JsonElement item, Utf8JsonWriter json)
+    {
+        json.WriteStartObject();
+        foreach (var field in item.EnumerateObject())
+        {
+            var name = field.Name;
+            if (options.Skipped.Contains(name))
+            {
+                _ = _unseenSkipped.Remove(name);
+            }
+            else if (_columns is null)
+            {
+                field.WriteTo(json);
+            }
+            else if (_columns.TryGetValue(name, out var column))
+            {
+                if (Mismatch(column, field.Value) is { } why)
+                {
+                    return $"{CsvFile.Show(name)} has {CsvFile.Show(field.Value.GetRawText())}, which {why}";
+                }
+
+                _ = _unseenColumns.Remove(name);
+                field.WriteTo(json);
+            }
+            // The row's key has the value of a key field.
+            else if (!_keyNames.Contains(name))
+            {
+                return $"it has the field {CsvFile.Show(name)}, and the table has no such column: it has "
+                    + $"{CsvFile.Show(string.Join(", ", _columns.Keys))}. 'raftctl table add-column' adds it, and "
+                    + "--skip-column leaves it out";
+            }
+        }
+
+        json.WriteEndObject();
+        json.Flush();
+        return
+            Array.Find(
+                _required,
+                column => options.Skipped.Contains(column.Name) || !item.TryGetProperty(column.Name, out _)
+            )
+                is { } missing
+            ? $"it lacks the column {CsvFile.Show(missing.Name)}, which is not nullable and has no default"
+            : null;
+    }
+
+    private static string? Mismatch(Column column, JsonElement value) =>
+        TypeOf(value) switch
+        {
+            null => column.Nullable ? null : "needs a nullable column",
+            var type when type != column.Type && column.Type is not ColumnType.Any =>
+                $"is not of the column's type {WireWords.Of(column.Type)}: correct it, or use a column of the type any",
+            _ => column.Format is Column.TimeFormat ? TimeText.Convert(value.GetString()!, out _) : null,
+        };
+}
