@@ -74,6 +74,7 @@ internal static class Raftctl
             DeleteCommand.Create(terminal, globals),
             ListCommand.Create(terminal, globals),
             ImportCommand.Create(terminal, globals),
+            ExportCommand.Create(terminal, globals),
             WatchCommand.Create(terminal, globals),
             SubscriptionCommand.Create(terminal, globals),
             AddCommand.Create(terminal, globals),

@@ -34,6 +34,9 @@ internal sealed class Terminal
     /// <summary>Whether standard output is a terminal.</summary>
     internal required bool IsInteractive { get; init; }
 
+    /// <summary>Whether standard error is a terminal.</summary>
+    internal bool IsErrorInteractive { get; init; }
+
     internal required Func<string, string?> Environment { get; init; }
 
     internal TimeProvider Time { get; init; } = TimeProvider.System;
@@ -79,6 +82,7 @@ internal sealed class Terminal
                     : Console.Error,
             In = new StandardInput(Descriptors.IsInherited(Descriptors.Input) ? Console.OpenStandardInput() : null),
             IsInteractive = isInteractive,
+            IsErrorInteractive = !Console.IsErrorRedirected,
             IsTyped = !Console.IsInputRedirected,
             IsInScript = Posix.IsInScript(),
             IsPiped = Descriptors.IsPipeOrFile(Descriptors.Input),

@@ -51,11 +51,17 @@ internal static class Examples
         ["list"] = ["raftctl list --prefix config/", "raftctl list --start a --end b --limit 100 --json"],
         ["import"] =
         [
-            "raftctl import rows.json",
-            "raftctl import - --prefix /registry/ --to registry/",
-            "raftctl import users.json --table users --keep-existing",
+            "raftctl import users.json --table users --key id --create",
             "raftctl import cities.csv --table cities --key id --create",
+            "raftctl import export.ndjson --table users --keep-existing",
+            "raftctl import - --prefix /registry/ --to registry/",
             "raftctl import --from-etcd http://10.0.0.1:2379",
+        ],
+        ["export"] =
+        [
+            "raftctl export users users.json",
+            "raftctl export users --format csv",
+            "raftctl export kv --prefix config/",
         ],
         ["watch"] = ["raftctl watch --from 0 --prefix config/", "raftctl watch --json"],
         ["add"] = ["raftctl add visits 1", "raftctl add ada -3 --table users --column credit"],

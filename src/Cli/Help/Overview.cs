@@ -21,7 +21,8 @@ internal static class Overview
                 ("add", "Add to a number"),
                 ("append", "Add text to the end of a value"),
                 ("txn", "Run several operations as one transaction"),
-                ("import", "Load rows from a file, or copy a running etcd"),
+                ("import", "Load rows from CSV or JSON, or copy a running etcd"),
+                ("export", "Write the rows of a table as CSV or JSON"),
             ]
         ),
         (

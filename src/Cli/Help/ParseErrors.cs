@@ -12,7 +12,7 @@ internal static class ParseErrors
         ["ls"] = "list",
         ["dir"] = "list",
         ["scan"] = "list",
-        ["export"] = "list --json",
+        ["dump"] = "export",
         ["set"] = "put",
         ["write"] = "put",
         ["rm"] = "delete",

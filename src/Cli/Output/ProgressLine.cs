@@ -13,11 +13,13 @@ internal sealed class ProgressLine(Terminal terminal)
     // The timestamp of the last update; 0 while nothing is shown.
     private long _shownAt;
 
+    internal bool IsShown { get; init; } = terminal.IsInteractive;
+
     /// <summary>Updates the line, at most four times a second.</summary>
     /// <param name="text">Builds the text from the elapsed seconds, which are always above 0.</param>
     internal void Show(Func<double, FormattableString> text)
     {
-        if (!terminal.IsInteractive || WasUpdatedRecently())
+        if (!IsShown || WasUpdatedRecently())
         {
             return;
         }
@@ -37,7 +39,7 @@ internal sealed class ProgressLine(Terminal terminal)
     internal async Task<T> WhileAsync<T>(Task<T> work, Func<string> describe)
     {
         var width = 0;
-        while (terminal.IsInteractive && await Task.WhenAny(work, Task.Delay(_every)) != work)
+        while (IsShown && await Task.WhenAny(work, Task.Delay(_every)) != work)
         {
             var line = $"{describe()}, {(long)terminal.Time.GetElapsedTime(_startedAt).TotalSeconds} s";
             width = Math.Max(width, line.Length);
