@@ -22,7 +22,7 @@ public sealed class TableTests
 
         var fault = PlacedDefinition.Decide(new LeaderlessSettings(), new ClusterSize(3, 3, true), ref wanted);
 
-        Assert.Contains("raftctl row list OLD --json | raftctl import -", fault?.Detail, StringComparison.Ordinal);
+        Assert.Contains("raftctl export OLD | raftctl import -", fault?.Detail, StringComparison.Ordinal);
     }
 
     [Fact]

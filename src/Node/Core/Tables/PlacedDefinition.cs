@@ -23,7 +23,7 @@ internal static class PlacedDefinition
 
     private const int DefaultPartitions = 256;
     private const string RecreateAdvice =
-        "create a new table, and copy the rows with 'raftctl row list OLD --json | raftctl import - --table NEW'";
+        "create a new table, and copy the rows with 'raftctl export OLD | raftctl import - --table NEW'";
 
     public static ValidationError? ReadReplicaCount(JsonElement json, out int? n)
     {

@@ -226,7 +226,7 @@ public sealed class DiskCopyTests
         await LinkAsync(eu, us);
         await SaysAsync(eu, us, "has run on an older copy of its disks");
 
-        Assert.Contains("raftctl row list", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
+        Assert.Contains("raftctl export", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
         Assert.Equal(Value, (await us.GetAsync($"{Table}/rows/paid")).Text);
         Assert.Equal(404, (await us.GetAsync($"{Table}/rows/kept")).Status);
 

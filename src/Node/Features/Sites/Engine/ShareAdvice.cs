@@ -52,7 +52,7 @@ internal static class ShareAdvice
     public static string OfOldRows(string table, bool hasSums)
     {
         var refill =
-            $"To fill {table} again, save its rows with 'raftctl row list {table} --json', and run 'raftctl "
+            $"To fill {table} again, save its rows with 'raftctl export {table}', and run 'raftctl "
             + $"table unshare {table}' and 'raftctl table drop {table}' here. To keep the rows here instead, do that "
             + "at the other sites";
         return hasSums
@@ -88,7 +88,7 @@ internal static class ShareAdvice
         site.HasStrandedWrites
             ? $"{site.Name} has run on an older copy of its disks meanwhile, so a merge could delete the writes that "
                 + $"only its present disks have. Its replication with all other sites is suspended. At {site.Name}, "
-                + "stop the writers, save each shared table with 'raftctl row list TABLE --json', and run 'raftctl "
+                + "stop the writers, save each shared table with 'raftctl export TABLE', and run 'raftctl "
                 + $"site name {site.Name}'. Then write again what is missing"
             : $"{site.Name} was restored from a backup or recovered, and its replication with other sites is "
                 + $"suspended. If that cluster replaces {site.Name}, stop the old one and run 'raftctl site name "
