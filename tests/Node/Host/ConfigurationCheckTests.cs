@@ -16,6 +16,8 @@ public sealed class ConfigurationCheckTests : IDisposable
 {
     private const string Node = "--node n1 --data @data";
     private const string Tls = "--http https://127.0.0.1:8001 --tls-ca @ca.crt";
+    private const string Named =
+        "--http https://n1.example:8001 --peer n1.example:7001 --listen 127.0.0.1 --tls-ca @ca.crt";
     private const string Own = "--tls-cert @n1.crt --tls-key @n1.key";
 
     private readonly TemporaryFolder _folder = new();
@@ -41,7 +43,7 @@ public sealed class ConfigurationCheckTests : IDisposable
     [InlineData($"{Node} --join http://127.0.0.1:1", ExitCode.Ok, "is valid")]
     [InlineData("--replica --join http://127.0.0.1:1", ExitCode.Ok, "is valid")]
     [InlineData($"{Node} --config @twice.json --log-level none", ExitCode.Ok, "is a duplicate")]
-    [InlineData($"{Node} {Tls} --tls-cert @n2.crt --tls-key @n2.key", ExitCode.Ok, "neither n1 nor 127.0.0.1")]
+    [InlineData($"{Node} {Named} --tls-cert @n2.crt --tls-key @n2.key", ExitCode.Ok, "neither n1 nor n1.example")]
     [InlineData($"{Node} {Own} --http https://127.0.0.1:8001 --tls-ca @other/ca.crt", ExitCode.Ok, "with 1 warning")]
     [InlineData($"{Node} {Tls} --tls-cert @n1.crt --tls-key @n2.key", ExitCode.Usage, "another certificate's key")]
     [InlineData($"{Node} --admin-token-file @short", ExitCode.Usage, "holds no token in line 1")]
