@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.RegularExpressions;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -51,7 +52,7 @@ internal sealed partial class ImportSource(string name, Stream input) : IAsyncDi
         _copy = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.Delete);
 
         // The open file stays readable, and nothing is left even if this process is killed.
-        File.Delete(path);
+        DirectoryEntries.Delete(path);
         Stream = await new ProgressLine(context.Terminal).WhileAsync(
             CopyAsync(_copy),
             static () => "reading the input"
