@@ -1,6 +1,5 @@
 using System.Text;
 using RaftCluster.StateMachine.Idempotency;
-using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
 

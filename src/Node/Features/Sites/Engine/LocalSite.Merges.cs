@@ -3,7 +3,6 @@ using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Idempotency;
-using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Sites;
 
