@@ -95,12 +95,11 @@ internal sealed class ArchiveReading(
 
     /// <summary>
     /// The file to leave out after a failure; null if that would not help, as when a key is missing or the local disk
-    /// fails. It is found by its address in the message, which every error of a store or a reader has. If the message
-    /// names two files, the later one is blamed.
+    /// fails.
     /// </summary>
     private ArchivedFile? FileAtFault(Exception failure) =>
-        MayOtherFilesHelp(failure)
-            ? _opened.FindLast(file => failure.Message.Contains(file.Address, StringComparison.Ordinal))
+        MayOtherFilesHelp(failure) && FaultyFile.NameIn(failure) is { } address
+            ? _opened.Find(file => file.Address == address)
             : null;
 
     private bool MayOtherFilesHelp(Exception failure)
@@ -178,7 +177,15 @@ internal sealed class ArchiveReading(
             OpenStream = () =>
             {
                 _opened.Add(file);
-                return input.OpenStream();
+                try
+                {
+                    return input.OpenStream();
+                }
+                catch (Exception failed)
+                {
+                    FaultyFile.Blame(input.Name, failed);
+                    throw;
+                }
             },
         };
     }

@@ -253,9 +253,9 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         var first = _firstWithHistoryId ??= file;
         if (id != first.Header.HistoryId)
         {
-            throw new BackupException(
-                $"{file.Input.Name} is from another cluster than {first.Input.Name}, although their cluster ids are "
-                    + "equal"
+            throw FaultyFile.Error(
+                file.Input.Name,
+                $"is from another cluster than {first.Input.Name}, although their cluster ids are " + "equal"
             );
         }
     }
@@ -273,8 +273,9 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
 
         if (reader.LeaderlessReadAt is { } readAt && readAt > target.Time)
         {
-            throw new BackupException(
-                $"{name} has rows of leaderless tables that were read as late as "
+            throw FaultyFile.Error(
+                name,
+                "has rows of leaderless tables that were read as late as "
                     + $"{Archive.RestorableRange.Format(readAt)}, which is after {target}: use an earlier backup, a "
                     + "later time or --to-revision",
                 ExitCode.Usage
@@ -291,8 +292,9 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         var found = RowStore.PositionOf(folder);
         if (found != header.Position)
         {
-            throw new BackupException(
-                $"{name} holds rows at revision {found.Revision} with state hash {found.StateHash}, but its header "
+            throw FaultyFile.Error(
+                name,
+                $"holds rows at revision {found.Revision} with state hash {found.StateHash}, but its header "
                     + $"says revision {header.Revision} with {header.StateHash}"
             );
         }
@@ -341,11 +343,11 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         }
         catch (HistoryMismatchException other)
         {
-            throw new BackupException($"{name} does not continue the preceding backup: {other.Message}");
+            throw FaultyFile.Error(name, $"does not continue the preceding backup: {other.Message}");
         }
         catch (Exception malformed) when (malformed is ExpectationException or InvariantException)
         {
-            throw new BackupException($"{name} contains data that this version can't read: {malformed.Message}");
+            throw FaultyFile.Error(name, $"contains data that this version can't read: {malformed.Message}");
         }
 
         var areRowsTooNew =

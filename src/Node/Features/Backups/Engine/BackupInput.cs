@@ -48,8 +48,9 @@ internal sealed record BackupInput(string Name, long Bytes, Func<Stream> OpenStr
         if (Expected?.Matches(reader.Header) == false)
         {
             reader.Dispose();
-            throw new BackupException(
-                $"{Name} does not match its file name: it contains {PreparedBackup.NameOf(reader.Header)} of "
+            throw FaultyFile.Error(
+                Name,
+                $"does not match its file name: it contains {PreparedBackup.NameOf(reader.Header)} of "
                     + BackupOwner.Of(reader.Header).History
             );
         }

@@ -179,7 +179,8 @@ internal sealed class BackupReader : IDisposable
         return piece;
     }
 
-    public BackupException DamageError(long at, string what) => new($"{_name} is corrupt: byte {at}: {what}");
+    public BackupException DamageError(long at, string what) =>
+        FaultyFile.Error(_name, $"is corrupt: byte {at}: {what}");
 
     public void Dispose()
     {
@@ -197,7 +198,7 @@ internal sealed class BackupReader : IDisposable
         var got = _source.ReadAtLeast(start, start.Length, throwOnEndOfStream: false);
         if (got < start.Length || !start.AsSpan(0, BackupFormat.Magic.Length).SequenceEqual(BackupFormat.Magic))
         {
-            throw new BackupException($"{_name} is not a backup: its header is wrong");
+            throw FaultyFile.Error(_name, "is not a backup: its header is wrong");
         }
 
         _totalHash.AppendData(start);
@@ -207,8 +208,9 @@ internal sealed class BackupReader : IDisposable
         var length = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(BackupFormat.HeaderLengthOffset));
         if (format is < BackupFormat.Plain or > BackupFormat.Partial)
         {
-            throw new BackupException(
-                $"{_name} has format {format}; this version reads {BackupFormat.Plain} to {BackupFormat.Partial}"
+            throw FaultyFile.Error(
+                _name,
+                $"has format {format}; this version reads {BackupFormat.Plain} to {BackupFormat.Partial}"
             );
         }
 
@@ -226,7 +228,7 @@ internal sealed class BackupReader : IDisposable
         }
         catch (JsonException other)
         {
-            throw new BackupException($"{_name} has a header that this version can't read: {other.Message}");
+            throw FaultyFile.Error(_name, $"has a header that this version can't read: {other.Message}");
         }
     }
 
@@ -310,7 +312,7 @@ internal sealed class BackupReader : IDisposable
         var read = _source.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false);
         if (read < bytes.Length)
         {
-            throw new BackupException($"{_name} is truncated: it ends at byte {Offset + read}, in {what}");
+            throw FaultyFile.Error(_name, $"is truncated: it ends at byte {Offset + read}, in {what}");
         }
 
         _totalHash.AppendData(bytes);

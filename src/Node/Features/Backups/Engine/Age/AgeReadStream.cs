@@ -66,8 +66,9 @@ internal sealed class AgeReadStream : Stream
             stream.ReadStart(identities);
             return stream;
         }
-        catch
+        catch (Exception failed)
         {
+            FaultyFile.Blame(name, failed);
             stream.Dispose();
             throw;
         }
@@ -87,17 +88,22 @@ internal sealed class AgeReadStream : Stream
 
     public override int Read(Span<byte> buffer)
     {
-        if (_unread.IsEmpty)
+        try
         {
-            if (_cipher is null)
+            if (_unread.IsEmpty && _cipher is null)
             {
                 return _source.Read(buffer);
             }
 
-            if (!_ended)
+            if (_unread.IsEmpty && !_ended)
             {
-                ReadChunk(_cipher);
+                ReadChunk(_cipher!);
             }
+        }
+        catch (Exception failed)
+        {
+            FaultyFile.Blame(_name, failed);
+            throw;
         }
 
         var count = Math.Min(buffer.Length, _unread.Length);
