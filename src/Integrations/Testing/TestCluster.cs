@@ -12,8 +12,8 @@ public sealed class TestCluster : IAsyncDisposable
     private const int MaxNodes = 9;
     private const int MaxTries = 3;
 
-    // Part of the error message for a node that could not listen on its address, which is exit code 4.
-    private const string PortTaken = "ended with code 4:";
+    // The exit code of a node that could not listen on its address.
+    private const int PortTaken = 4;
 
     private static readonly TimeSpan _healthTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
@@ -141,14 +141,14 @@ public sealed class TestCluster : IAsyncDisposable
             }
             catch (Exception failed)
             {
-                await cluster.DisposeAsync().ConfigureAwait(false);
-
                 // Another process may take a port between its choice and its use. Then try again with other ports,
                 // unless the caller has fixed them.
                 var mayRetry =
                     tries != MaxTries
                     && options.FirstPort is null
-                    && failed.Message.Contains(PortTaken, StringComparison.Ordinal);
+                    && failed is InvalidOperationException
+                    && cluster.Nodes.Any(node => node.ExitCode == PortTaken);
+                await cluster.DisposeAsync().ConfigureAwait(false);
                 if (!mayRetry)
                 {
                     throw;

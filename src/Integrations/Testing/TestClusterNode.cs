@@ -58,6 +58,9 @@ public sealed class TestClusterNode
     /// <summary>Whether its process runs.</summary>
     public bool IsRunning => _process is { HasExited: false };
 
+    /// <summary>The exit code of a process that has exited by itself; otherwise null.</summary>
+    internal int? ExitCode => _process is { HasExited: true } ended ? ended.ExitCode : null;
+
     /// <summary>The id of its process; null while none runs.</summary>
     public int? ProcessId => _process is { HasExited: false } process ? process.Id : null;
 

@@ -302,8 +302,6 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             return null;
         }
 
-        return definition.TypeOf(column).Check(value) is { } wrong
-            ? new ValidationError("", wrong.Replace("the column", $"the column '{column}'", StringComparison.Ordinal))
-            : null;
+        return definition.TypeOf(column).Check(value, column) is { } wrong ? new ValidationError("", wrong) : null;
     }
 }

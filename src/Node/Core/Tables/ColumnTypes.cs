@@ -7,10 +7,11 @@ namespace RaftCluster.Node.Core.Tables;
 internal static class ColumnTypes
 {
     /// <summary>Returns what is wrong with a value, in words that follow its path; null if it fits.</summary>
-    public static string? Check(this ColumnKind type, in JsonElement value) =>
+    /// <param name="column">The column's name, if the value's path does not have it.</param>
+    public static string? Check(this ColumnKind type, in JsonElement value, string? column = null) =>
         type.Accepts(value.ValueKind)
             ? type.Format?.Convert(value.GetString()!, out _)
-            : $"is {Describe(value)}, but the column is of type {type.Name}";
+            : $"is {Describe(value)}, but the column{(column is null ? "" : $" '{column}'")} is of type {type.Name}";
 
     /// <summary>Writes a value in its stored form. One that does not fit the type is written as it is.</summary>
     public static void Write(this ColumnKind type, Utf8JsonWriter json, JsonElement value)
