@@ -1,3 +1,4 @@
+using System.Security.Authentication;
 using System.Text.Json;
 using RaftCluster.Client;
 using RaftCluster.Shared;
@@ -91,7 +92,7 @@ internal sealed record Failure(
                 "durability-timeout",
                 late.Message,
                 // The row's home site has applied the write, and it has not been replicated here yet.
-                late.Message.Contains("at the site", StringComparison.Ordinal)
+                late.Message.Contains(MatchedPhrases.AtSite, StringComparison.Ordinal)
                     ? "Don't write it again; 'raftctl site list' shows how far this site lags."
                     : "The write is applied, and on the disks of a majority; 'raftctl "
                         + "status' shows which voter lags or is down.",
@@ -160,19 +161,8 @@ internal sealed record Failure(
             {
                 case var _ when LocalTls.IsPlainPort(cause):
                     return $"If the nodes have no certificates, {addresses} must begin with http://.";
-                case System.Security.Authentication.AuthenticationException { Message: var message }
-                    when message.Contains("does not name", StringComparison.Ordinal):
-                    return $"{addresses} must use a host name or IP address that is listed in the node's certificate.";
-                case System.Security.Authentication.AuthenticationException { Message: var message }
-                    when message.Contains("has expired", StringComparison.Ordinal):
-                    return message.Contains("is of a CA", StringComparison.Ordinal)
-                        ? ExpiredAuthorityHint
-                        : ExpiredCertificateHint;
-                case System.Security.Authentication.AuthenticationException { Message: var message }
-                    when message.Contains("is not valid before", StringComparison.Ordinal):
-                    return "Check the clocks of this machine and of the one that issued the certificate.";
-                case System.Security.Authentication.AuthenticationException:
-                    return $"Set {authorities} to the file of the CA that signs the nodes' certificates.";
+                case AuthenticationException rejected:
+                    return CertificateHint(CertificateFaults.Read(rejected), addresses, authorities);
                 case HttpIOException { HttpRequestError: HttpRequestError.ResponseEnded }
                     when unreachable.Endpoint?.Scheme == Uri.UriSchemeHttp:
                     return "That port closed the connection without a response, as a port with TLS or a node's "
@@ -182,6 +172,18 @@ internal sealed record Failure(
 
         return null;
     }
+
+    private static string CertificateHint(CertificateFault fault, string addresses, string authorities) =>
+        fault switch
+        {
+            CertificateFault.WrongName =>
+                $"{addresses} must use a host name or IP address that is listed in the node's certificate.",
+            CertificateFault.AuthorityExpired => ExpiredAuthorityHint,
+            CertificateFault.Expired => ExpiredCertificateHint,
+            CertificateFault.NotYetValid =>
+                "Check the clocks of this machine and of the one that issued the certificate.",
+            _ => $"Set {authorities} to the file of the CA that signs the nodes' certificates.",
+        };
 
     /// <summary>Returns advice for when a node responded, but did not serve the request within the timeout.</summary>
     private static string UnavailableHint(Problem problem) =>
@@ -194,7 +196,7 @@ internal sealed record Failure(
             { Code: "not-home" } => "The write depends on another site; 'raftctl site list' shows the links.",
             { Code: "not-caught-up", Field: "force" } => "Try again when that site's link has caught up.",
             { Code: "not-caught-up", Detail: { } detail }
-                when detail.Contains("at the site", StringComparison.Ordinal) =>
+                when detail.Contains(MatchedPhrases.AtSite, StringComparison.Ordinal) =>
                 "The session has seen writes that have not arrived from another site "
                     + "yet; 'raftctl site list' shows the links.",
             // Without the code rate-limited, the response is from something else, such as a proxy.

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -79,7 +80,10 @@ internal static class ClusterChecks
 
         foreach (var node in nodes.Where(node => node.View.Denied is not null))
         {
-            var isExpected = node.View.Denied!.Message.Contains("--join-token-file", StringComparison.Ordinal);
+            var isExpected = node.View.Denied!.Message.Contains(
+                MatchedPhrases.JoinTokenOption,
+                StringComparison.Ordinal
+            );
             yield return new Finding(
                 isExpected ? Severity.Note : Severity.Warning,
                 "token",
@@ -257,7 +261,7 @@ internal static class ClusterChecks
         from peer in node.Report?.Peers ?? []
         where
             node.BrokenLinks(nodes).Contains(peer)
-            || peer.LinkFailure?.EndsWith("does not resolve", StringComparison.Ordinal) == true
+            || peer.LinkFailure?.EndsWith(MatchedPhrases.Unresolved, StringComparison.Ordinal) == true
         select new Finding(
             node.ElectsWith(peer.Id) ? Severity.Warning : Severity.Note,
             "link",

@@ -29,34 +29,38 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
     /// <summary>Validates the certificate that a server presents.</summary>
     /// <exception cref="AuthenticationException">The certificate is not trusted. The message says why.</exception>
     internal bool Check(object sender, X509Certificate? presented, X509Chain? chain, SslPolicyErrors errors) =>
-        ValidationError((sender as SslStream)?.TargetHostName ?? "", presented, chain, errors) is { } why
-            ? throw new AuthenticationException(why)
+        ValidationError((sender as SslStream)?.TargetHostName ?? "", presented, chain, errors) is { } error
+            ? throw error
             : true;
 
     /// <summary>Returns why a certificate is not trusted; null if it is.</summary>
-    internal string? ValidationError(string name, X509Certificate? presented, X509Chain? chain, SslPolicyErrors errors)
+    internal AuthenticationException? ValidationError(
+        string name,
+        X509Certificate? presented,
+        X509Chain? chain,
+        SslPolicyErrors errors
+    )
     {
         if (presented is not X509Certificate2 certificate)
         {
-            return "The server presented no certificate";
-        }
-
-        if (ChainError(certificate, chain, errors) is { } error)
-        {
-            return $"The server's certificate, {certificate.Subject}, {error}";
+            return new AuthenticationException("The server presented no certificate");
         }
 
         // The brackets are those around an IPv6 address.
-        if (!certificate.MatchesHostname(name.Trim('[', ']'), allowCommonName: false))
-        {
-            return $"The server's certificate, {certificate.Subject}, does not name {name}";
-        }
-
-        return null;
+        var error =
+            ChainError(certificate, chain, errors)
+            ?? (
+                certificate.MatchesHostname(name.Trim('[', ']'), allowCommonName: false)
+                    ? null
+                    : new Defect(CertificateFault.WrongName, $"does not name {name}")
+            );
+        return error is null
+            ? null
+            : CertificateFaults.Create(error.Fault, $"The server's certificate, {certificate.Subject}, {error.Text}");
     }
 
     /// <summary>Returns why a certificate does not chain to a trusted CA; null if it does.</summary>
-    private string? ChainError(X509Certificate2 certificate, X509Chain? sent, SslPolicyErrors errors)
+    private Defect? ChainError(X509Certificate2 certificate, X509Chain? sent, SslPolicyErrors errors)
     {
         if (authorities is null && !errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors))
         {
@@ -71,18 +75,20 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
         return Chains.Build(chain, certificate) ? null : Status(chain);
     }
 
-    /// <summary>What is wrong with a chain, as the end of a sentence about its first certificate.</summary>
-    private static string Status(X509Chain? chain)
+    private static Defect Status(X509Chain? chain)
     {
         var errors = (chain?.ChainStatus ?? []).Select(status => status.Status).Distinct().ToList();
         if (errors is not [X509ChainStatusFlags.NotTimeValid])
         {
-            return $"is signed by no authority that this client trusts: {string.Join(", ", errors)}"
-                + (
-                    chain is not null && LocalTls.MissingIssuer(chain) is { } issuer
-                        ? $". The certificate of {issuer} is missing. {Advice}"
-                        : ""
-                );
+            return new(
+                CertificateFault.Untrusted,
+                $"is signed by no authority that this client trusts: {string.Join(", ", errors)}"
+                    + (
+                        chain is not null && LocalTls.MissingIssuer(chain) is { } issuer
+                            ? $". The certificate of {issuer} is missing. {Advice}"
+                            : ""
+                    )
+            );
         }
 
         var certificates = chain!.ChainElements.Select(element => element.Certificate).ToList();
@@ -90,11 +96,21 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
         // A certificate often expires together with its CA. Name the CA then, because renewing the certificate alone
         // would not help. Index 0 is the server's certificate, and the CAs follow.
         var expired = certificates.FindLastIndex(each => each.NotAfter < DateTime.Now);
-        return expired < 0
-            ? $"is not valid before {certificates.Max(each => each.NotBefore).ToUniversalTime():u}"
-            : (expired == 0 ? "" : $"is of a CA, {certificates[expired].Subject}, that ")
-                + $"has expired at {certificates[expired].NotAfter.ToUniversalTime():u}";
+        if (expired < 0)
+        {
+            var start = certificates.Max(each => each.NotBefore).ToUniversalTime();
+            return new(CertificateFault.NotYetValid, $"is not valid before {start:u}");
+        }
+
+        var text = $"has expired at {certificates[expired].NotAfter.ToUniversalTime():u}";
+        return expired == 0
+            ? new(CertificateFault.Expired, text)
+            : new(CertificateFault.AuthorityExpired, $"is of a CA, {certificates[expired].Subject}, that {text}");
     }
+
+    /// <param name="Fault">What is wrong with a certificate.</param>
+    /// <param name="Text">The same, as the end of a sentence about it.</param>
+    private sealed record Defect(CertificateFault Fault, string Text);
 }
 
 /// <summary>The CAs in a file, which is read again for each new connection.</summary>

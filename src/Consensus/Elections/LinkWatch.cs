@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Consensus.Elections;
 
@@ -48,7 +49,7 @@ internal sealed partial class LinkWatch(PeerTable peers, TimeProvider time, ILog
             {
                 SocketErrorCode: SocketError.HostNotFound or SocketError.TryAgain or SocketError.NoData
             }
-            ? $"the name {member.Peer.Host} does not resolve"
+            ? $"the name {member.Peer.Host} {MatchedPhrases.Unresolved}"
             : lost.Message;
 
     private async Task ProbeAsync(PeerMember peer, Link link, CancellationToken token)

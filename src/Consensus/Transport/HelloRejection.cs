@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>The text of a rejected hello that both ends of a connection recognize.</summary>
+/// <summary>
+/// The texts of a rejected hello that both ends of a connection recognize. The frame has no code, and released nodes
+/// send and match these words, so they are part of the peer protocol.
+/// </summary>
 internal static class HelloRejection
 {
     public const string StartingOrStopping = "is starting or stopping";

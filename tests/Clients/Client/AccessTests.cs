@@ -87,19 +87,16 @@ public sealed class AccessTests : IDisposable
             shown =>
                 Assert.Contains(
                     "does not name 127.0.0.1",
-                    trust.ValidationError("127.0.0.1", shown, null, SslPolicyErrors.None),
+                    trust.ValidationError("127.0.0.1", shown, null, SslPolicyErrors.None)?.Message,
                     StringComparison.Ordinal
                 )
         );
         using var stranger = Certificate("CN=others", null, null);
         Assert.Contains(
             "by no authority",
-            new ServerTrust(() => new X509Certificate2Collection(stranger)).ValidationError(
-                "127.0.0.1",
-                named,
-                null,
-                SslPolicyErrors.None
-            ),
+            new ServerTrust(() => new X509Certificate2Collection(stranger))
+                .ValidationError("127.0.0.1", named, null, SslPolicyErrors.None)
+                ?.Message,
             StringComparison.Ordinal
         );
         Assert.NotNull(

@@ -1,9 +1,22 @@
+using System.Text.Json;
 using Microsoft.Data.Sqlite;
+using RaftCluster.Replica;
 
 namespace RaftCluster.Tests.Replica;
 
 public sealed class ReplicaFileTests : DeviceTests
 {
+    // The files of released devices have only this text to say that a write is certainly lost.
+    [Fact]
+    public void Stored_text_of_an_undone_write_keeps_its_meaning()
+    {
+        using var stored = JsonDocument.Parse(
+            """{"code":"out-of-step","detail":"the cluster was restored to a time before this write"}"""
+        );
+
+        Assert.False(Rejection.Read(stored.RootElement).MayBeApplied);
+    }
+
     [Theory]
     [InlineData(null, "is in use")]
     [InlineData("PRAGMA user_version = 2", "has format 2")]

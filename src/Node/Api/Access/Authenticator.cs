@@ -38,9 +38,9 @@ internal sealed class Authenticator(
 
     private const string UnknownToken = "the token is not known: it was revoked, or never created";
 
-    // raftctl doctor looks for the option's name.
     private const string UnknownAtReplica =
-        UnknownToken + ". A read replica with --join-token-file does not accept the administrators' token";
+        UnknownToken
+        + $". A read replica with {MatchedPhrases.JoinTokenOption} does not accept the administrators' token";
 
     /// <summary>
     /// The error for a request that was admitted, but whose token has since been revoked, has expired or has lost

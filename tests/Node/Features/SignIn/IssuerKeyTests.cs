@@ -28,6 +28,10 @@ public sealed class IssuerKeyTests : SignInFixture
         await ExpectAsync(200, "GET /v1/whoami", Jwt());
         var unknown = await ExpectAsync(503, "GET /v1/whoami", new TestKey("two").Sign(Claims()));
         Assert.True(unknown.Json.GetProperty("retryable").GetBoolean());
+
+        // Released TypeScript clients request a new JWT only after this code with these words.
+        Assert.Equal("not-caught-up", unknown.Code);
+        Assert.Contains("the JWT's key is unknown", unknown.Json.Text("detail"), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -354,7 +354,7 @@ public sealed class CertificateTests : IDisposable
         );
         Assert.Contains(
             "CN=n1, has expired at",
-            trust.ValidationError("n1", expired, null, SslPolicyErrors.None),
+            trust.ValidationError("n1", expired, null, SslPolicyErrors.None)?.Message,
             StringComparison.Ordinal
         );
     }
@@ -370,15 +370,50 @@ public sealed class CertificateTests : IDisposable
         var trust = new RaftCluster.Client.ServerTrust(
             new RaftCluster.Client.AuthoritiesFile(files.Authorities).Newest
         );
-        var cause = new System.Security.Authentication.AuthenticationException(
-            trust.ValidationError("n1", expired, null, SslPolicyErrors.None)
-        );
+        var cause = trust.ValidationError("n1", expired, null, SslPolicyErrors.None);
 
         var advice = Failure.OfMismatch(
             new("unreachable", RaftCluster.Client.Outcome.NotApplied, endpoint: null, cause)
         );
 
         Assert.Equal(Failure.ExpiredAuthorityHint, advice);
+    }
+
+    [Theory]
+    [InlineData("n2", 0, "must use a host name")]
+    [InlineData("n1", -2, "Renew the certificate")]
+    [InlineData("n1", 2, "Check the clocks")]
+    public async Task Advice_after_a_handshake_fits_the_fault_of_the_certificate(string host, int startDay, string hint)
+    {
+        CertificateFiles.MakeNode(_folder, "n1", [], TimeSpan.FromDays(1), _now + TimeSpan.FromDays(startDay));
+        var files = Files(_folder, "n1");
+        using var pem = X509Certificate2.CreateFromPemFile(files.Certificate, files.Key);
+
+        // Windows can't serve with a key that was read from PEM.
+        using var certificate = X509CertificateLoader.LoadPkcs12(pem.Export(X509ContentType.Pkcs12), null);
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        using var dialing = new TcpClient();
+        await dialing.ConnectAsync((IPEndPoint)listener.LocalEndpoint, Cancellation);
+        await using var server = new SslStream((await listener.AcceptTcpClientAsync(Cancellation)).GetStream());
+        var serving = server.AuthenticateAsServerAsync(new() { ServerCertificate = certificate }, Cancellation);
+        await using var client = new SslStream(dialing.GetStream());
+        var options = new RaftCluster.Client.ServerTrust(
+            new RaftCluster.Client.AuthoritiesFile(files.Authorities).Newest
+        ).Options();
+        options.TargetHost = host;
+
+        var cause = await Record.ExceptionAsync(() => client.AuthenticateAsClientAsync(options, Cancellation));
+        dialing.Close();
+        await serving.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext
+        );
+
+        Assert.Contains(
+            hint,
+            Failure.OfMismatch(new("unreachable", RaftCluster.Client.Outcome.NotApplied, endpoint: null, cause)),
+            StringComparison.Ordinal
+        );
     }
 
     /// <summary>what is wrong with which file → what is said</summary>

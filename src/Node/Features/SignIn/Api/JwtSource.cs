@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.SignIn;
 
@@ -44,7 +45,7 @@ internal sealed class JwtSource(Authenticator authenticator, JwtCallers jwts, Is
 
         // The key may be a new one, so the client must not discard its JWT.
         const string Detail =
-            "the JWT's key is unknown, and may be new: its provider's keys were fetched a moment ago, "
+            $"{MatchedPhrases.UnknownJwtKey}, and may be new: its provider's keys were fetched a moment ago, "
             + "or can't be fetched now";
         return (null, new Problem(ProblemCode.NotCaughtUp, Detail, "Authorization") { Retryable = true });
     }

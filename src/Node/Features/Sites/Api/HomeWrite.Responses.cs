@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
@@ -83,7 +84,7 @@ internal sealed partial class HomeWrite
     private Problem NotReplicatedYetError(SiteRow site) =>
         new(
             ProblemCode.DurabilityTimeout,
-            $"the write is applied at the site {site.Name}, but has not been replicated to this site yet"
+            $"the write is applied {MatchedPhrases.AtSite} {site.Name}, but has not been replicated to this site yet"
         )
         {
             Outcome = ProblemOutcome.Applied,

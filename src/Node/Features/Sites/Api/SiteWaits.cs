@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -100,9 +101,9 @@ internal sealed class SiteWaits(NodeServices node, SiteSessions sessions, TableO
             : "are missing here, and stay so while that site is down after its forced failover";
         return new Problem(
             ProblemCode.NotCaughtUp,
-            $"the writes that this session has seen at the site {site} {why}; nothing was done. To continue without "
-                + "them, start a new session: discard the session token, and send the request without Raft-Session. "
-                + "Reads with the consistency local never wait"
+            $"the writes that this session has seen {MatchedPhrases.AtSite} {site} {why}; nothing was done. "
+                + "To continue without them, start a new session: discard the session token, and send the request "
+                + "without Raft-Session. Reads with the consistency local never wait"
         )
         {
             Retryable = true,
