@@ -178,12 +178,12 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
             if (!RetryPolicy.IsRateLimited(attempt))
             {
                 _selector.Avoid(endpoint);
-                Learn(call, attempt);
-                if (attempt is Attempt.Responded { Problem.Code: "too-few-copies" })
+                if (attempt is Attempt.Responded { Problem.Code: "too-few-copies" } lacking)
                 {
-                    // Any node takes a leaderless request, so this one gains nothing by having named itself the leader.
-                    _selector.Avoid(endpoint);
+                    _selector.Bypass(lacking);
                 }
+
+                Learn(call, attempt);
             }
 
             remaining = timeout - options.Time.GetElapsedTime(started);

@@ -19,7 +19,12 @@ internal sealed class EndpointSelector(
     ReadBalancer? balancer
 )
 {
+    private static readonly TimeSpan _bypassTime = TimeSpan.FromSeconds(30);
+
     private int _currentIndex;
+
+    // The last node that lacked replicas for a request.
+    private volatile BypassedNode? _bypassed;
 
     // Null while the leader is unknown, and after it has failed.
     private volatile Uri? _leader;
@@ -44,6 +49,7 @@ internal sealed class EndpointSelector(
         prefersLeader
         && _leader is { } leader
         && !monitor.IsAvoided(leader)
+        && !IsBypassed(leader)
         && addresses.FindLearned(leader) is not { IsAvoided: true }
             ? leader
             : endpoints[FirstUsableIndex(Volatile.Read(ref _currentIndex))];
@@ -66,6 +72,17 @@ internal sealed class EndpointSelector(
             _ = Interlocked.CompareExchange(ref _currentIndex, (chosen + 1) % endpoints.Length, current);
         }
     }
+
+    /// <summary>
+    /// Keeps calls from going to this node as the leader for a while. Its own leaderless replica may be what it lacks.
+    /// Any node takes those requests, and forwards the others.
+    /// </summary>
+    internal void Bypass(Attempt.Responded response) =>
+        _bypassed = new(
+            response.Endpoint,
+            _urlsById.GetValueOrDefault(response.Headers.Node ?? ""),
+            monitor.Time.GetTimestamp()
+        );
 
     /// <summary>Leaves a node that reports a slow disk, once a probe has found a better endpoint.</summary>
     internal void LeaveIfSlow(Attempt.Responded response)
@@ -207,4 +224,11 @@ internal sealed class EndpointSelector(
 
         return current;
     }
+
+    private bool IsBypassed(Uri leader) =>
+        _bypassed is { } node
+        && (leader == node.Endpoint || leader == node.Advertised)
+        && monitor.Time.GetElapsedTime(node.Since) < _bypassTime;
+
+    private sealed record BypassedNode(Uri? Endpoint, Uri? Advertised, long Since);
 }

@@ -71,6 +71,27 @@ public sealed class LeaderTests : IDisposable
     }
 
     [Fact]
+    public async Task A_leader_that_lacks_replicas_is_bypassed_for_a_while()
+    {
+        var leader = ("Raft-Leader", Script.N1.ToString());
+        using var client = _script
+            .Problem(503, "too-few-copies", "not-applied", retryable: true, leader)
+            .Json(200, Written, leader)
+            .Json(200, Written, leader)
+            .Json(200, Written, leader)
+            .Client(_time);
+
+        await PutAsync();
+        await PutAsync();
+        _time.Advance(TimeSpan.FromSeconds(30));
+        await PutAsync();
+
+        Assert.Equal(["n1", "n2", "n2", "n1"], _script.Hosts);
+
+        Task PutAsync() => client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation);
+    }
+
+    [Fact]
     public async Task A_leader_that_can_not_be_reached_is_forgotten()
     {
         using var client = _script
