@@ -22,14 +22,24 @@ internal static class ReadOnlyMembers
     /// <summary>Null for a member that needs none, such as a computed property.</summary>
     /// <param name="property">The member.</param>
     /// <param name="hasArguments">Whether its type's constructors have parameters, and none has its name.</param>
+    /// <param name="hasSetterCode">Whether a read calls a setter of its type that is not an automatic one.</param>
     /// <exception cref="NotSupportedException">The member has data that can't be read back.</exception>
-    internal static Action<object, object?>? SetterOf(JsonPropertyInfo property, bool hasArguments) =>
+    internal static Action<object, object?>? SetterOf(
+        JsonPropertyInfo property,
+        bool hasArguments,
+        bool hasSetterCode
+    ) =>
         property.AttributeProvider switch
         {
             _ when property.AssociatedParameter is not null || ReadBack.IsOnlyWritten(property) => null,
             PropertyInfo { SetMethod: not null } settable => settable.SetValue,
-            PropertyInfo getOnly when FieldBehind(getOnly) is { } field => SetterOf(property, field, hasArguments),
-            FieldInfo field => SetterOf(property, field, hasArguments),
+            PropertyInfo getOnly when FieldBehind(getOnly) is { } field => SetterOf(
+                property,
+                field,
+                hasArguments,
+                hasSetterCode
+            ),
+            FieldInfo field => SetterOf(property, field, hasArguments, hasSetterCode),
             _ => null,
         };
 
@@ -87,11 +97,21 @@ internal static class ReadOnlyMembers
         MutableCollectionOf(field) is { } collection
         && property.IsAssignableTo(typeof(IEnumerable<>).MakeGenericType(collection.GenericTypeArguments));
 
-    private static Action<object, object?> SetterOf(JsonPropertyInfo property, FieldInfo field, bool hasArguments)
+    private static Action<object, object?> SetterOf(
+        JsonPropertyInfo property,
+        FieldInfo field,
+        bool hasArguments,
+        bool hasSetterCode
+    )
     {
+        // Another property's setter can change anything but a constant.
+        if (hasSetterCode && !(field.IsInitOnly && (field.FieldType.IsValueType || field.FieldType == typeof(string))))
+        {
+            throw Ambiguous(property);
+        }
+
         // Nothing tells "Full { get; } = First + Last" from "Id { get; } = Guid.NewGuid()". Reading the first would
         // keep it outdated after a patch of First, and not reading the second would replace it.
-        var mayBeDerived = hasArguments && field.IsInitOnly;
         if (MutableCollectionOf(field.FieldType) is { } collection)
         {
             bool? isOwn = null;
@@ -99,7 +119,12 @@ internal static class ReadOnlyMembers
             {
                 var initial = field.GetValue(owner);
                 isOwn ??= !ReferenceEquals(initial, InTwinOf(owner, field, property.Options) ?? initial);
-                if (mayBeDerived && isOwn.Value && initial is IEnumerable filled && filled.Cast<object>().Any())
+
+                // A read skips the constructors of a struct, so it can't see what they would put there.
+                var mayBeFilled = initial is IEnumerable elements
+                    ? isOwn.Value && elements.Cast<object>().Any()
+                    : owner is ValueType;
+                if (hasArguments && mayBeFilled)
                 {
                     throw Ambiguous(property);
                 }
@@ -114,7 +139,7 @@ internal static class ReadOnlyMembers
             throw ReadBack.Unreadable(property.DeclaringType, property.Name);
         }
 
-        if (mayBeDerived)
+        if (hasArguments)
         {
             throw Ambiguous(property);
         }
@@ -126,9 +151,9 @@ internal static class ReadOnlyMembers
 
     private static NotSupportedException Ambiguous(JsonPropertyInfo property) =>
         new(
-            $"{property.DeclaringType.Name}'s property {property.Name} is read-only, and its constructor may derive it "
-                + "from other properties. To read it from the row, give it a setter, such as 'private init'. To derive "
-                + "it, compute it in its getter, or mark it [JsonIgnore]."
+            $"{property.DeclaringType.Name}'s property {property.Name} is read-only, and a constructor or setter may "
+                + "derive it from other properties. To read it from the row, give it a setter, such as 'private init'. "
+                + "To derive it, compute it in its getter, or mark it [JsonIgnore]."
         );
 
     /// <summary>

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
@@ -57,11 +58,15 @@ internal static class WebJson
                 .Where(parameter => parameter.ParameterType != type.Type)
                 .Select(static parameter => parameter.Name),
         ];
+        var hasSetterCode = type.Properties.Any(static one =>
+            one is { Get: not null, AttributeProvider: PropertyInfo { SetMethod: { } setter } }
+            && !setter.IsDefined(typeof(CompilerGeneratedAttribute))
+        );
         foreach (var property in type.Properties.Where(static one => one is { Get: not null, Set: null }))
         {
             var name = (property.AttributeProvider as System.Reflection.MemberInfo)?.Name;
             var mayBeDerived = arguments is not [] && !arguments.Contains(name, StringComparer.OrdinalIgnoreCase);
-            property.Set = ReadOnlyMembers.SetterOf(property, mayBeDerived);
+            property.Set = ReadOnlyMembers.SetterOf(property, mayBeDerived, hasSetterCode);
         }
 
         if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })

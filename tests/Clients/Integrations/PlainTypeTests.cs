@@ -131,6 +131,20 @@ public sealed class PlainTypeTests : AccountTests
     }
 
     [Fact]
+    public async Task Property_that_a_setter_or_a_struct_may_derive_is_rejected()
+    {
+        await StoreAsync("{'content':{'text':'new text','words':['old']}}");
+
+        Assert.Throws<NotSupportedException>(() => Client.Table<Bill>("t"));
+        Assert.Throws<NotSupportedException>(() => Client.Table<Post>("t"));
+        var failed = await Assert.ThrowsAsync<NotSupportedException>(() =>
+            Client.Table<Crate<Phrase>>("t").GetAsync("1", null, Cancellation)
+        );
+
+        Assert.Contains("property words is read-only", failed.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Struct_reads_the_property_that_its_constructor_takes()
     {
         await StoreAsync("{'content':{'amount':5}}");
@@ -290,6 +304,37 @@ public sealed class PlainTypeTests : AccountTests
         public List<string> Words { get; } = [.. Text.Split(' ')];
     }
 
+    private readonly record struct Phrase(string Text)
+    {
+        public List<string> Words { get; } = [.. Text.Split(' ')];
+    }
+
+    private sealed class Post
+    {
+        private List<string> _words = ["untitled"];
+
+        public string Text
+        {
+            get => string.Join(' ', _words);
+            set => _words = [.. value.Split(' ')];
+        }
+
+        public IReadOnlyList<string> Words => _words;
+    }
+
+    private sealed class Bill
+    {
+        private int _total;
+
+        public int[] Lines
+        {
+            get;
+            set => (field, _total) = (value, value.Sum());
+        } = [];
+
+        public int Total => _total;
+    }
+
     private sealed record Trial
     {
         public int Seats { get; init; }
@@ -387,7 +432,6 @@ public sealed class PlainTypeTests : AccountTests
     private sealed class Basket(IReadOnlyList<string>? history, string owner)
     {
         private readonly List<string> _notes = [];
-        private int _count;
 
         public string Owner { get; } = owner;
 
@@ -399,14 +443,14 @@ public sealed class PlainTypeTests : AccountTests
 
         public List<string> Tags { get; } = [];
 
-        public int Total => _count;
+        public int Total { get; private set; }
 
         public Basket Add(string item)
         {
             Counts[item]++;
             _notes.Add(item);
             Tags.Add(item);
-            _count++;
+            Total++;
             return this;
         }
     }
