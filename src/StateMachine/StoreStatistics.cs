@@ -7,6 +7,12 @@ public sealed record StoreStatistics
 
     public IReadOnlyList<FamilyStatistics> Families { get; init; } = [];
 
+    /// <summary>About how many bytes flushes have written since the folder was opened.</summary>
+    public long FlushedBytes { get; init; }
+
+    /// <summary>The same for flushes and compactions together.</summary>
+    public long WrittenBytes { get; init; }
+
     public long RunningCompactions { get; init; }
 
     public long RunningFlushes { get; init; }

@@ -15,10 +15,13 @@ internal sealed partial class Database
         var (outcomes, outcomeBytes) = StoreFormat.ReadOutcomeTotals(this, OutcomeIndex.Own);
         var stalls = _rocks.Property("rocksdb.db-write-stall-stats");
         var families = Enum.GetValues<Family>();
+        var written = BytesWritten();
         return new StoreStatistics
         {
             // Former has superseded versions too, and is reported as part of History.
             Families = [.. families.Where(family => family != Family.Former).Select(StatisticsOf)],
+            FlushedBytes = written.Flushed,
+            WrittenBytes = written.Total,
             RunningCompactions = Number("rocksdb.num-running-compactions"),
             RunningFlushes = Number("rocksdb.num-running-flushes"),
             IsWriteStopped = Number("rocksdb.is-write-stopped") > 0,
@@ -38,6 +41,22 @@ internal sealed partial class Database
         };
     }
 
+    /// <summary>The bytes that flushes have written, alone and together with compactions.</summary>
+    private (long Flushed, long Total) BytesWritten()
+    {
+        var (flushed, total) = (0L, 0L);
+        foreach (var family in _families)
+        {
+            // RocksDB rounds the flushes to about 1 MiB, and the total, which includes them, to about 10 MiB.
+            var text = _rocks.Property("rocksdb.cfstats-no-file-histogram", family);
+            var ofFlushes = GibibytesIn(text, "Flush(GB): cumulative ");
+            flushed += ofFlushes;
+            total += Math.Max(ofFlushes, GibibytesIn(text, "Cumulative compaction: "));
+        }
+
+        return (flushed, total);
+    }
+
     /// <summary>
     /// The bytes of memory that the files use outside the cache: their indexes and filters (the readers), and their
     /// first and last keys (the bounds). Expensive to compute.
@@ -53,8 +72,8 @@ internal sealed partial class Database
         Family[] parts = family == Family.History ? [family, Family.Former] : [family];
         return new(
             NameOf(family),
-            FileBytes: parts.Sum(part => Number("rocksdb.live-sst-files-size", part)),
-            MemoryBytes: parts.Sum(part => Number("rocksdb.cur-size-all-mem-tables", part)),
+            FileBytes: parts.Sum(FileBytesOf),
+            MemoryBytes: parts.Sum(MemtableBytesOf),
             Keys: parts.Sum(KeysOf),
             NewestFiles: parts.Max(part =>
                 long.Parse(
@@ -76,6 +95,15 @@ internal sealed partial class Database
         var rest = text.AsSpan(start + name.Length + 1).TrimStart();
         var end = rest.IndexOfAnyExceptInRange('0', '9');
         return long.Parse(end < 0 ? rest : rest[..end], NumberStyles.None, CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>Extracts the GiB that follow a label in a property's text, as bytes.</summary>
+    private static long GibibytesIn(string text, string label)
+    {
+        var start = text.IndexOf(label, StringComparison.Ordinal);
+        Expect.That(start >= 0, "RocksDB's statistics must include the bytes that it wrote");
+        var rest = text.AsSpan(start + label.Length);
+        return (long)(double.Parse(rest[..rest.IndexOfAny(' ', ',')], CultureInfo.InvariantCulture) * (1 << 30));
     }
 
     private long Number(string property) => (long)Math.Min(_rocks.Number(property), long.MaxValue);

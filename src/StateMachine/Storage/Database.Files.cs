@@ -40,12 +40,19 @@ internal sealed unsafe partial class Database
     {
         // The text has two lines of heading, and then a line for each level: its number, its files and their MiB.
         var levels = _rocks.Property("rocksdb.levelstats", _families[(int)family]).Split('\n')[2..];
-        return (MebibytesOf(0) + MebibytesOf(Math.Max(1, Number("rocksdb.base-level", family)))) << 20;
+        return (MebibytesOf(0) + MebibytesOf(BaseLevelOf(family))) << 20;
 
         // RocksDB reports whole MiB, so add one to be safe.
         long MebibytesOf(long level) =>
             1 + long.Parse(levels[level].AsSpan(levels[level].LastIndexOf(' ')), CultureInfo.InvariantCulture);
     }
+
+    /// <summary>The level into which a family's level 0 is merged.</summary>
+    public long BaseLevelOf(Family family) => Math.Max(1, Number("rocksdb.base-level", family));
+
+    public long FileBytesOf(Family family) => Number("rocksdb.live-sst-files-size", family);
+
+    public long MemtableBytesOf(Family family) => Number("rocksdb.cur-size-all-mem-tables", family);
 
     public long KeysOf(Family family)
     {

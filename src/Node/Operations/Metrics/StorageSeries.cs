@@ -54,6 +54,15 @@ internal static class StorageSeries
         Families,
         "family"
     );
+    public static readonly SeriesDefinition StoreFlushed = _all.Counter(
+        "raftcluster_rocksdb_flushed_bytes_total",
+        "Bytes that memtable flushes wrote, in steps of about 1 MiB."
+    );
+    public static readonly SeriesDefinition StoreWritten = _all.Counter(
+        "raftcluster_rocksdb_written_bytes_total",
+        "Bytes that flushes and compactions wrote, in steps of about 10 MiB. Divided by the flushed bytes, this is the "
+            + "write amplification."
+    );
     public static readonly SeriesDefinition StoreCompactions = _all.Gauge(
         "raftcluster_rocksdb_running_compactions",
         "Number of running compactions."

@@ -35,6 +35,8 @@ internal sealed class StoreCollector(NodeOptions options, IStateMachine store) :
             writer.Set(StorageSeries.StorePending, family.PendingCompactionBytes, family.Name);
         }
 
+        writer.Count(StorageSeries.StoreFlushed, statistics.FlushedBytes);
+        writer.Count(StorageSeries.StoreWritten, statistics.WrittenBytes);
         writer.Set(StorageSeries.StoreCompactions, statistics.RunningCompactions);
         writer.Set(StorageSeries.StoreFlushes, statistics.RunningFlushes);
         writer.Count(StorageSeries.StoreStalls, statistics.WriteDelays, "delay");

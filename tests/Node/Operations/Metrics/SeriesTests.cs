@@ -20,7 +20,7 @@ namespace RaftCluster.Tests.Node.Operations.Metrics;
 public sealed partial class SeriesTests
 {
     /// <summary>What one node may come to, with sixteen members and every route, method and status seen.</summary>
-    private const int MostSeries = 4060;
+    private const int MostSeries = 4062;
 
     /// <summary>What the most subscriptions add to that on the leader.</summary>
     private const int OfSubscriptions = 9 * 256;
