@@ -67,9 +67,15 @@ internal interface IRowChanges
 
     long CountOfLease(long lease);
 
+    /// <summary>
+    /// A lower bound of <see cref="CountOfLease"/> that needs no scan. It differs between nodes, so no result may
+    /// depend on it.
+    /// </summary>
+    long KnownCountOfLease(long lease);
+
     /// <summary>The rows of a range that are on leases, with their lease ids.</summary>
-    /// <param name="count">How many rows the range has, which bounds the work.</param>
-    List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range, long count);
+    /// <param name="size">The range's size, which bounds the work.</param>
+    List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range, TableSize size);
 
     void SetListed(long lease, in RowId row, bool listed);
 

@@ -57,6 +57,15 @@ internal sealed class LeaseLists(IRowChanges rows)
     /// </summary>
     public long CountOf(long lease) => rows.CountOfLease(lease) + _countDeltas.GetValueOrDefault(lease);
 
+    /// <summary>Whether a lease has no rows. One that gains a row, or has more than it loses, needs no scan.</summary>
+    public bool IsEmpty(long lease)
+    {
+        var list = _lists.GetValueOrDefault(lease);
+        return list?.ContainsValue(true) != true
+            && rows.KnownCountOfLease(lease) <= (list?.Count ?? 0)
+            && RowsOf(lease).Count == 0;
+    }
+
     /// <summary>The rows of a lease, in order.</summary>
     public List<RowId> RowsOf(long lease)
     {

@@ -268,7 +268,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// <summary>Takes the stored rows of a range off their leases, which clearing alone does not do.</summary>
     public void DetachAll(byte[] table, KeyRange range, TableSize size)
     {
-        foreach (var (lease, row) in rows.LeasedRows(table, range, size.Rows))
+        foreach (var (lease, row) in rows.LeasedRows(table, range, size))
         {
             Lists.Move(row, lease, to: 0);
         }

@@ -107,7 +107,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
     /// <summary>Replays the removal of a whole range of rows, which was recorded as a single change.</summary>
     public void Clear(byte[] table, KeyRange range, TableSize size)
     {
-        foreach (var (lease, row) in rows.LeasedRows(table, range, size.Rows))
+        foreach (var (lease, row) in rows.LeasedRows(table, range, size))
         {
             rows.SetListed(lease, row, listed: false);
         }

@@ -184,21 +184,12 @@ internal sealed class CountQuery
     private long SumRuns(List<CountRun> cover)
     {
         var sum = 0L;
-        using var blocks = _view.OpenCursor(
-            Family.Meta,
-            CountRun.BlockPrefix,
-            CountRun.EndOfPrefix(CountRun.BlockPrefix)
-        );
         for (var at = cover.Count - 1; at >= 0; at--)
         {
             var run = cover[at];
 
             // A run without keys has no blocks to read, but it may still have clears.
-            foreach (var (from, to) in run.Keys == 0 ? [] : _subranges)
-            {
-                sum += SumBefore(blocks, run, to) - SumBefore(blocks, run, from);
-            }
-
+            sum += run.Keys == 0 ? 0 : SumSubranges(run);
             foreach (var (from, to) in run.Clears)
             {
                 ExcludeRange(from, to);
@@ -208,6 +199,14 @@ internal sealed class CountQuery
         return sum;
     }
 
+    private long SumSubranges(CountRun run)
+    {
+        // The bound keeps a seek from walking on through the tombstones of the runs that this one has replaced.
+        var name = run.Name(CountRun.BlockPrefix);
+        using var blocks = _view.OpenCursor(Family.Meta, name, CountRun.EndOfPrefix(name));
+        return _subranges.Sum(part => SumBefore(blocks, run, part.To) - SumBefore(blocks, run, part.From));
+    }
+
     // The number of keys that a run added, minus those that it removed, before a row key.
     private long SumBefore(Cursor blocks, CountRun run, byte[] rowKey)
     {
@@ -215,7 +214,7 @@ internal sealed class CountQuery
 
         // A block is stored under its last key, so this seek finds the only block that can have the row key. If the run
         // has no such block, all of its keys come before the row key.
-        if (!blocks.AtOrAfter([.. name, .. rowKey]) || !blocks.Key.StartsWith(name))
+        if (!blocks.AtOrAfter([.. name, .. rowKey]))
         {
             return run.Sum;
         }

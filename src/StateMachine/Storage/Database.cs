@@ -17,6 +17,8 @@ internal sealed unsafe partial class Database
     // The handles of the column families, indexed by Family.
     private readonly nint[] _families;
 
+    private readonly RewriteCredit[] _credits = [.. Enum.GetValues<Family>().Select(static _ => new RewriteCredit())];
+
     // The handles of native option objects.
     private readonly nint _writeWithoutWal;
     private readonly nint _flushAndWait;
@@ -77,6 +79,9 @@ internal sealed unsafe partial class Database
     public CatalogCache Catalog { get; } = new();
 
     public RowGaps Gaps { get; } = new();
+
+    /// <summary>The rows that were written since the last flush that the store asked for.</summary>
+    public WrittenRange Unflushed { get; } = new();
 
     public ChangedKeysCache ChangedKeys { get; } = new();
 
@@ -166,6 +171,8 @@ internal sealed unsafe partial class Database
             space?.Release();
         }
     }
+
+    public RewriteCredit CreditOf(Family family) => _credits[(int)family];
 
     /// <summary>Adds a reference; false if the database is already closed.</summary>
     public bool TryEnter() => _users.TryEnter();
@@ -289,6 +296,7 @@ internal sealed unsafe partial class Database
     /// <summary>Flushes all column families to the same position, and waits for that.</summary>
     public void Flush()
     {
+        Unflushed.Reset();
         nint error = 0;
         fixed (nint* families = _families)
         {

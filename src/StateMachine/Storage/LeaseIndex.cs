@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Buffers.Text;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -21,14 +22,21 @@ internal sealed class LeaseIndex
     /// <summary>Clearing a dictionary costs its capacity, so a large entry must not leave a large one.</summary>
     private const int KeptCapacity = 1024;
 
+    /// <summary>Reading this many bytes of rows takes about as long as stepping over a tombstone.</summary>
+    private const int BytesPerTombstone = 128;
+
     private readonly Database _database;
     private readonly EntryBatch _batch;
 
     // The current entry's changes, which are not in the database yet: true if a key is added, false if removed.
     private readonly Dictionary<byte[], bool> _pending = new(KeysByBytes.Instance);
 
-    // A cache of row counts by lease. CountOf scans a lease's rows once, and Set keeps the count current.
+    // The row counts of the leases that were scanned. Set keeps a count current until its lease ends, even at 0,
+    // because another scan would step over the tombstones of all rows that the lease has had.
     private readonly Dictionary<long, long> _counts = [];
+
+    // The leases that the current entry has found without rows or tombstones.
+    private readonly HashSet<long> _unused = [];
 
     public LeaseIndex(Database database, EntryBatch batch)
     {
@@ -39,7 +47,7 @@ internal sealed class LeaseIndex
     }
 
     /// <summary>
-    /// Whether the index has a row, or has had one since the store was opened. If not, scans are skipped.
+    /// Whether the index has a row, or has had one since the store was opened. If not, searches of a range are skipped.
     /// </summary>
     public bool IsInUse { get; private set; }
 
@@ -47,6 +55,13 @@ internal sealed class LeaseIndex
         BinaryPrimitives.WriteInt64BigEndian(target, lease);
 
     public static ReadOnlySpan<byte> RowKeyOf(ReadOnlySpan<byte> key) => key[LeaseLength..];
+
+    /// <summary>
+    /// How many tombstones a search of the index for a range's rows may step over, before reading the range is cheaper.
+    /// There is no limit for locks, whose rows do not name all their leases.
+    /// </summary>
+    public static long? MaxTombstonesFor(ReadOnlySpan<byte> table, TableSize range) =>
+        table.SequenceEqual("$locks"u8) ? null : range.Rows + (range.Bytes / BytesPerTombstone);
 
     public void Set(long lease, in RowId row, bool listed)
     {
@@ -58,11 +73,6 @@ internal sealed class LeaseIndex
         if (_counts.TryGetValue(lease, out var count) && IsListed(key) != listed)
         {
             _counts[lease] = listed ? count + 1 : count - 1;
-            if (_counts[lease] == 0)
-            {
-                // Drop the count, because most leases end and are never queried again.
-                _counts.Remove(lease);
-            }
         }
 
         _pending[key] = listed;
@@ -77,24 +87,30 @@ internal sealed class LeaseIndex
         }
     }
 
-    public long CountOf(long lease)
-    {
-        if (!_counts.TryGetValue(lease, out var count))
-        {
-            count = RowsOf(lease).Count;
-            if (count > 0)
-            {
-                _counts.Add(lease, count);
-            }
-        }
+    public long CountOf(long lease) => _counts.TryGetValue(lease, out var count) ? count : RowsOf(lease).Count;
 
-        return count;
+    /// <summary>The count if that needs no scan, and otherwise 0.</summary>
+    public long KnownCountOf(long lease) => _counts.GetValueOrDefault(lease);
+
+    /// <summary>Drops the count of a lease if the removed row is that lease's own.</summary>
+    public void OnRowRemoved(ReadOnlySpan<byte> rowKey)
+    {
+        if (
+            RowKey.TableOf(rowKey).SequenceEqual("$leases"u8)
+            && Utf8Parser.TryParse(RowKey.KeyOf(rowKey), out long lease, out _)
+        )
+        {
+            _counts.Remove(lease);
+        }
     }
+
+    /// <summary>Called if an entry was not written, because the counts include its changes.</summary>
+    public void ForgetCounts() => _counts.Clear();
 
     /// <summary>The rows of a lease, in order.</summary>
     public List<RowId> RowsOf(long lease)
     {
-        if (!IsInUse)
+        if (_counts.TryGetValue(lease, out var count) && count == 0)
         {
             return [];
         }
@@ -104,9 +120,7 @@ internal sealed class LeaseIndex
         WritePrefix(from, lease);
         WritePrefix(to, lease + 1);
 
-        // The caller usually removes them all. Keeping the count would cost a lookup for each, and a recount only
-        // another scan like this one.
-        _counts.Remove(lease);
+        var tombstonesBefore = ScannedKeys.Tombstones;
         List<RowId> rows = [];
         using (var cursor = new Cursor(_database, Family.LeaseRows, NoSnapshot, from, to))
         {
@@ -134,12 +148,21 @@ internal sealed class LeaseIndex
             rows.Sort(RowId.Order);
         }
 
+        _counts[lease] = rows.Count;
+        if (rows.Count == 0 && ScannedKeys.Tombstones == tombstonesBefore)
+        {
+            _unused.Add(lease);
+        }
+
         return rows;
     }
 
     /// <summary>The rows of a range that are on leases, with their lease ids, ordered by lease.</summary>
-    /// <returns>Null if all leases together have more than <paramref name="maxRows"/> rows.</returns>
-    public List<(long Lease, RowId Row)>? InRange(ReadOnlySpan<byte> table, KeyRange range, long maxRows)
+    /// <param name="size">The range's size.</param>
+    /// <returns>
+    /// Null if reading the range itself is cheaper. That depends on tombstones, and so differs between nodes.
+    /// </returns>
+    public List<(long Lease, RowId Row)>? InRange(ReadOnlySpan<byte> table, KeyRange range, TableSize size)
     {
         if (!IsInUse)
         {
@@ -147,7 +170,17 @@ internal sealed class LeaseIndex
         }
 
         var keys = new SortedSet<byte[]>(KeysByBytes.Instance);
-        using (var cursor = new Cursor(_database, Family.LeaseRows, NoSnapshot, from: [], to: []))
+        var maxRows = size.Rows;
+        using (
+            var cursor = new Cursor(
+                _database,
+                Family.LeaseRows,
+                NoSnapshot,
+                from: [],
+                to: [],
+                maxTombstones: MaxTombstonesFor(table, size)
+            )
+        )
         {
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
@@ -160,6 +193,11 @@ internal sealed class LeaseIndex
                 {
                     keys.Add(cursor.Key.ToArray());
                 }
+            }
+
+            if (cursor.HasGivenUp)
+            {
+                return null;
             }
         }
 
@@ -177,6 +215,18 @@ internal sealed class LeaseIndex
     /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear()
     {
+        // Most such leases are those of one row's TTL, or do not exist because their transaction failed. Their counts
+        // would only take memory.
+        foreach (var lease in _unused)
+        {
+            if (KnownCountOf(lease) <= 1)
+            {
+                _counts.Remove(lease);
+            }
+        }
+
+        _unused.Clear();
+        _unused.TrimExcess(KeptCapacity);
         _pending.Clear();
         _pending.TrimExcess(KeptCapacity);
     }

@@ -165,7 +165,9 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         var hasRemoved = _removedFromMiddle && _readAhead.Any(one => _removed.Contains(Index.KeyOf(one)));
         if (hasRemoved || _added.Keys.Any(timeKey => timeKey.Span.SequenceCompareTo(_nextFrom) < 0))
         {
-            ResetReadAhead();
+            // Go back only to the oldest record. Before it are the tombstones of all that were evicted.
+            var oldest = _readAhead.TryPeek(out var first) ? Index.KeyOf(first) : _nextFrom;
+            RestartReadAhead(_added.Keys.Append(oldest).Min(KeysByBytes.Instance).ToArray());
         }
 
         _storedTotals = _totals;
@@ -177,7 +179,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     {
         if (_changed.Count > 0)
         {
-            ResetReadAhead();
+            RestartReadAhead(Index.Start);
             _totals = _storedTotals;
             ResetChanges();
         }
@@ -189,10 +191,10 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     private bool IsFirstOfReadAhead(in OutcomeRecordInfo record) =>
         _readAhead.TryPeek(out var first) && first.Time == record.Time && first.Key.AsSpan().SequenceEqual(record.Key);
 
-    private void ResetReadAhead()
+    private void RestartReadAhead(byte[] from)
     {
         _readAhead.Clear();
-        _nextFrom = Index.Start;
+        _nextFrom = from;
     }
 
     private void ResetChanges()

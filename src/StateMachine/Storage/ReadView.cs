@@ -55,8 +55,13 @@ internal sealed class ReadView
     /// <summary>The size of the table of leases, once a reader has looked it up. Most writes check it.</summary>
     public StrongBox<TableSize>? SizeOfLeases { get; set; }
 
-    public Cursor OpenCursor(Family family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool fillsCache = true) =>
-        new(Database, family, _snapshot, from, to, fillsCache);
+    public Cursor OpenCursor(
+        Family family,
+        ReadOnlySpan<byte> from,
+        ReadOnlySpan<byte> to,
+        bool fillsCache = true,
+        long? maxTombstones = null
+    ) => new(Database, family, _snapshot, from, to, fillsCache, maxTombstones);
 
     /// <summary>Adds a reference; false if the view has been released, because a newer one replaced it.</summary>
     public bool TryEnter() => _users.TryEnter();

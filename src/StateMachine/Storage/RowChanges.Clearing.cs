@@ -57,10 +57,10 @@ internal sealed partial class RowChanges
     }
 
     /// <inheritdoc/>
-    public List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range, long count)
+    public List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range, TableSize size)
     {
         // The index is ordered by lease, so all of it must be read. If it is larger than the range, read the range.
-        if (_leases.InRange(table, range, maxRows: count) is { } listed)
+        if (_leases.InRange(table, range, size) is { } listed)
         {
             return listed;
         }
@@ -68,7 +68,7 @@ internal sealed partial class RowChanges
         var name = table.ToArray();
         List<(long, RowId)> found = [];
         using var iterator = Scan(table, range.Start.Span, range.End.Span, descending: false);
-        for (; count > 0 && iterator.Next(); count--)
+        for (var count = size.Rows; count > 0 && iterator.Next(); count--)
         {
             if (iterator.Metadata.Lease > 0)
             {

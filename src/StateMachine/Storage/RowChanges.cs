@@ -51,7 +51,7 @@ internal sealed partial class RowChanges(
     // Whether the current transaction has called Expect.
     private bool _hasTransactionPrefetched;
 
-    // Rows go to the cache at once, before the entry is written.
+    // Rows and the counts of leases go to their caches at once, before the entry is written.
     private bool _isCacheAheadOfStore;
 
     public string? FoundContentType => Names.OrNull(RowRecord.Read(_found.Record).ContentType);
@@ -74,9 +74,6 @@ internal sealed partial class RowChanges(
     /// last asked to catch up. Long changes count as several.
     /// </summary>
     public long Unindexed { get; set; }
-
-    /// <summary>A sample of the removed keys, to find ranges whose deletion markers are worth a rewrite.</summary>
-    public RemovedKeys Removed { get; } = new();
 
     public TableSize SizeOf(ReadOnlySpan<byte> table) => sizes.Of(table);
 
@@ -180,6 +177,7 @@ internal sealed partial class RowChanges(
         var record = fitsBudget ? _arena.Allocate(length) : MemoryReturn.Allocate(length);
         RowRecord.Write(record.Span, after, contentType, value);
         batch.Put(Family.Rows, rowKey, record.Span);
+        database.Unflushed.Add(rowKey);
         // The entry's later transactions must see the new record. Beyond the memory budget it is spilled to a file.
         var mustSpill = !fitsBudget && !_isLastTransaction;
         AddPending(rowKey, new PendingRow(after, mustSpill ? memory.Spill(record.Span) : record));
@@ -219,7 +217,13 @@ internal sealed partial class RowChanges(
 
     public long CountOfLease(long lease) => _leases.CountOf(lease);
 
-    public void SetListed(long lease, in RowId row, bool listed) => _leases.Set(lease, row, listed);
+    public long KnownCountOfLease(long lease) => _leases.KnownCountOf(lease);
+
+    public void SetListed(long lease, in RowId row, bool listed)
+    {
+        _isCacheAheadOfStore = true;
+        _leases.Set(lease, row, listed);
+    }
 
     /// <summary>Removes the rows of a range one by one, lists them in the changes, and returns their number.</summary>
     public long RemoveRange(
@@ -292,8 +296,9 @@ internal sealed partial class RowChanges(
         _found.Release();
         if (_isCacheAheadOfStore)
         {
-            // The entry was not written, so the cache has rows that the store lacks.
+            // The entry was not written, so the caches have rows that the store lacks.
             _cache.Clear();
+            _leases.ForgetCounts();
             _isCacheAheadOfStore = false;
         }
 
@@ -348,7 +353,9 @@ internal sealed partial class RowChanges(
         var groupLength = Supersede(rowKey, metadata, record);
         PutTombstone(groupLength, revision);
         batch.Delete(Family.Rows, rowKey);
-        Removed.Add(rowKey);
+        database.Unflushed.Add(rowKey);
+        database.CreditOf(Family.Rows).OnDeleted(rowKey, record.Length);
+        _leases.OnRowRemoved(rowKey);
         // An empty pending row hides the stored one from the entry's later transactions.
         AddPending(rowKey, default);
         _isCacheAheadOfStore = true;

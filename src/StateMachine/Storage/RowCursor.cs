@@ -54,7 +54,7 @@ internal sealed class RowCursor(ReadView view, byte[] from, byte[] to, long revi
 
     private bool IsPast => revision < view.Position.Revision;
 
-    private long Steps => ScannedKeys.Tombstones + _stepsOfEarlierParts + (_part?.SkippedRows ?? 0);
+    private long OtherSteps => _stepsOfEarlierParts + (_part?.SkippedRows ?? 0);
 
     /// <summary>Moves to the next row; false after the last.</summary>
     public bool Next()
@@ -69,13 +69,21 @@ internal sealed class RowCursor(ReadView view, byte[] from, byte[] to, long revi
         var left = _part is null ? [] : Remember(StoredKey);
 
         // RocksDB counts for each thread, and the caller may change threads between two moves.
-        var before = Steps;
+        var (tombstonesBefore, otherStepsBefore) = (ScannedKeys.Tombstones, OtherSteps);
         _hasEnded = _part?.Next() != true && !OpenNextPart(_parts);
-        var steps = Steps - before;
-        if (steps >= Math.Max(_minGapSteps, _rows++ / RowsPerGapStep) && Hidden.Length == 0)
+        var tombstones = ScannedKeys.Tombstones - tombstonesBefore;
+        var steps = tombstones + OtherSteps - otherStepsBefore;
+        var isGap = steps >= Math.Max(_minGapSteps, _rows++ / RowsPerGapStep) && Hidden.Length == 0;
+        if (isGap || tombstones > 0)
         {
             var reached = _hasEnded ? [] : StoredKey;
-            ReportGap(below: descending ? reached : left, above: descending ? left : reached, steps);
+            var below = descending ? reached : left;
+            var above = descending ? left : reached;
+            ReportTombstones(below, above, tombstones);
+            if (isGap)
+            {
+                ReportGap(below, above, steps);
+            }
         }
 
         return !_hasEnded;
@@ -100,6 +108,16 @@ internal sealed class RowCursor(ReadView view, byte[] from, byte[] to, long revi
         RowKey.EnsureCapacity(ref _lastKey, rowKey.Length);
         rowKey.CopyTo(_lastKey);
         return _lastKey.AsSpan(0, rowKey.Length);
+    }
+
+    private void ReportTombstones(ReadOnlySpan<byte> below, ReadOnlySpan<byte> above, long count)
+    {
+        // At an old revision they may be the history's. The inner cursor at the newest revision reports the others.
+        if (!IsPast)
+        {
+            view.Database.CreditOf(Family.Rows)
+                .OnSkipped(count, below.IsEmpty ? from : below, above.IsEmpty ? to : above);
+        }
     }
 
     /// <summary>Reports the range between two rows. An empty key stands for the scan's bound.</summary>

@@ -113,7 +113,9 @@ internal sealed partial class RowReader
             return 0;
         }
 
-        return isClearing ? MemoryOfLeasedRows(table, range, max) : MemoryOfRows(table, range, indexBytesPerRow, max);
+        return isClearing
+            ? MemoryOfLeasedRows(table, range, tableSize, max)
+            : MemoryOfRows(table, range, indexBytesPerRow, max);
     }
 
     private static bool IsWholeTable(KeyRange range) => range is { Start.IsEmpty: true, End.IsEmpty: true };
@@ -151,13 +153,20 @@ internal sealed partial class RowReader
         return sum;
     }
 
-    private long MemoryOfLeasedRows(string table, KeyRange range, long max)
+    private long MemoryOfLeasedRows(string table, KeyRange range, TableSize tableSize, long max)
     {
         var sum = 0L;
         var name = Encoding.UTF8.GetBytes(table);
 
         // Scan the index of all leased rows, which is ordered by lease and not by key.
-        using var cursor = view.OpenCursor(Family.LeaseRows, from: [], to: []);
+        var rows = CountFromIndex(table, range, view.Position.Revision) ?? tableSize.Rows;
+        var size = new TableSize(rows, rows * (tableSize.Bytes / Math.Max(1, tableSize.Rows)));
+        using var cursor = view.OpenCursor(
+            Family.LeaseRows,
+            from: [],
+            to: [],
+            maxTombstones: LeaseIndex.MaxTombstonesFor(name, size)
+        );
         for (var isValid = cursor.First(); isValid && sum <= max; isValid = cursor.Next())
         {
             var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
@@ -165,6 +174,18 @@ internal sealed partial class RowReader
             {
                 sum += RemovalMemory.OfLeasedRow(RowKey.KeyOf(rowKey).Length);
             }
+        }
+
+        return cursor.HasGivenUp ? MemoryOfLeasedRowsByScan(table, range, max) : sum;
+    }
+
+    private long MemoryOfLeasedRowsByScan(string table, KeyRange range, long max)
+    {
+        var sum = 0L;
+        using var iterator = Open(table, range, view.Position.Revision, descending: false);
+        while (sum <= max && iterator.Next())
+        {
+            sum += iterator.Record.Metadata.Lease > 0 ? RemovalMemory.OfLeasedRow(iterator.Key.Length) : 0;
         }
 
         return sum;

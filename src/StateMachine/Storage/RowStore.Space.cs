@@ -85,7 +85,7 @@ public sealed partial class RowStore
     }
 
     /// <summary>
-    /// Rewrites one range with many deleted rows, so that scans need not skip them, or else with many small files. It
+    /// Rewrites one range whose tombstones cost more than that does, or else one with many small files. It
     /// returns whether it did. It also frees the temporary files of large responses that were sent.
     /// </summary>
     /// <exception cref="StorageException">The disk failed; every later call fails the same way.</exception>
@@ -95,9 +95,7 @@ public sealed partial class RowStore
         var instance = Volatile.Read(ref _instance);
         instance.Memory.ReleaseResponses();
 
-        // A sample of the keys that were deleted, from which dense ranges are found.
-        var removed = instance.Changes.Removed;
-        if (removed.HasNew && OnDatabase(database => TryRewriteDenseRange(database, removed, freeSpace)))
+        if (instance.Tombstones.IsDue && OnDatabase(database => TryDropTombstones(instance, database, freeSpace)))
         {
             return true;
         }
@@ -118,26 +116,17 @@ public sealed partial class RowStore
         }
     }
 
-    /// <summary>Rewrites a range that is dense with deletion markers, if one fits the free space.</summary>
-    private bool TryRewriteDenseRange(Database database, RemovedKeys removed, Func<long> freeSpace)
+    private bool TryDropTombstones(StoreInstance instance, Database database, Func<long> freeSpace)
     {
-        if (HasLongReader(database))
-        {
-            return false;
-        }
-
-        var dense = removed.Take((from, to) => database.BytesBetween(Family.Rows, from, to), freeSpace());
-        if (dense is not var (first, last))
+        if (database != instance.Database || HasLongReader(database))
         {
             return false;
         }
 
         lock (_filesLock)
         {
-            database.Rewrite(Family.Rows, first, last);
+            return instance.Tombstones.TryRewrite(freeSpace());
         }
-
-        return true;
     }
 
     /// <summary>The free bytes that a rewrite needs, because it deletes the old files last.</summary>
@@ -175,7 +164,7 @@ public sealed partial class RowStore
                 // A rewrite keeps whatever an open view shows, so renew the view. It also sees only flushed removals,
                 // so flush, if the disk has space for that.
                 var lastRemovalSequence = RenewViewAfterIndexing(database);
-                if (all || SpaceReclaim.HasManyUnflushedRemovals(database))
+                if (all || SpaceReclaim.HasManyUnflushedRemovals(database, stop))
                 {
                     if (free() < database.MemtableBytes())
                     {

@@ -53,6 +53,12 @@ public sealed record RowStoreOptions
     /// </summary>
     internal int StepsBeforeSkip { get; init; } = 128;
 
+    /// <summary>The budget of the <see cref="TombstoneCleanup"/>: what it may write, on average.</summary>
+    internal long CleanupBytesPerSecond { get; init; } = 8 * Mebibyte;
+
+    /// <summary>The clock of that budget.</summary>
+    internal TimeProvider Time { get; init; } = TimeProvider.System;
+
     /// <summary>False when a test controls when the count index is updated.</summary>
     internal bool IndexesInBackground { get; init; } = true;
 

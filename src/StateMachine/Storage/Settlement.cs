@@ -8,7 +8,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// had been deleted individually. Readers see no difference, so each node does this at its own pace, and resumes after
 /// a crash.
 /// </summary>
-internal sealed class Settlement(Database database, RemovedKeys removed)
+internal sealed class Settlement(Database database)
 {
     /// <summary>The maximum rows of one step, which bounds how long entries wait.</summary>
     private const int MaxRows = 256;
@@ -66,8 +66,8 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
             }
 
             database.Delete(batch, Family.Rows, cursor.Key);
-            // Removed keys are sampled, to find the files that are worth rewriting.
-            removed.Add(cursor.Key);
+            database.Unflushed.Add(cursor.Key);
+            database.CreditOf(Family.Rows).OnCleared(cursor.Key, cursor.Value.Length);
             bytes += cursor.Key.Length;
         }
 

@@ -47,12 +47,12 @@ internal static class SpaceReclaim
     /// <summary>
     /// Whether the memtables have many removals of data in files. A rewrite sees those only after a flush.
     /// </summary>
-    public static bool HasManyUnflushedRemovals(Database database) =>
+    public static bool HasManyUnflushedRemovals(Database database, CancellationToken stop) =>
         Array.Exists(
             _families,
             family =>
                 database.FilesAndMemoryOf(family) is { Bytes: >= MinBytesForFlush } total
-                && IsWorthwhile(total, all: false)
+                && IsWorthwhile(database, family, total, all: false, stop)
         );
 
     /// <summary>Rewrites the column families that have enough removals, as far as the free space allows.</summary>
@@ -69,7 +69,10 @@ internal static class SpaceReclaim
         CancellationToken stop
     )
     {
-        var worthwhile = Array.FindAll(_families, family => IsWorthwhile(database.FilesOf(family), all));
+        var worthwhile = Array.FindAll(
+            _families,
+            family => IsWorthwhile(database, family, database.FilesOf(family), all, stop)
+        );
         // RunUnlimited lifts RocksDB's own space limit, whose estimate is far too high when much was removed.
         return worthwhile.Length == 0
             || database.Space.RunUnlimited(() =>
@@ -125,8 +128,31 @@ internal static class SpaceReclaim
     public static long RemovalBytes(in FamilyFiles files) =>
         files.Removals * (EntryBytes + (files.KeyBytes / Math.Max(1, files.Entries)));
 
-    private static bool IsWorthwhile(in FamilyFiles files, bool all) =>
-        files.Removals > 0 && (all || files.Removals >= files.Entries / WorthwhileShare);
+    private static bool IsWorthwhile(
+        Database database,
+        Family family,
+        in FamilyFiles files,
+        bool all,
+        CancellationToken stop
+    ) =>
+        files.Removals > 0
+        && (all || (files.Removals >= files.Entries / WorthwhileShare && !IsMostlyLive(database, family, files, stop)));
+
+    /// <summary>
+    /// Whether a rewrite would free few of the bytes, although many entries are removals. That happens where short keys
+    /// come and go beside long ones that stay: large rows, or the blocks of the count index.
+    /// </summary>
+    private static bool IsMostlyLive(Database database, Family family, in FamilyFiles files, CancellationToken stop)
+    {
+        var stored = files.KeyBytes + files.ValueBytes + database.MemtableBytesOf(family);
+        var maxLive = stored - (stored / WorthwhileShare);
+        return family switch
+        {
+            Family.Rows => TableSizes.TotalBytesIn(database) > maxLive,
+            Family.Meta => LiveBytesOf(database, family, maxLive, stop) > maxLive,
+            _ => false,
+        };
+    }
 
     /// <summary>
     /// Rewrites a family. RocksDB may decline without an error, so success is judged by the result. With <paramref
@@ -148,20 +174,27 @@ internal static class SpaceReclaim
     private static long SpaceNeededFor(Database database, Family family, long max, CancellationToken stop)
     {
         var files = database.FilesOf(family);
-        var need = RemovalBytes(files);
+        var ofRemovals = RemovalBytes(files);
+
+        // Never more than what is replaced, which matters where little was removed.
+        return Math.Min(ofRemovals + LiveBytesOf(database, family, max - ofRemovals, stop), files.Bytes);
+    }
+
+    private static long LiveBytesOf(Database database, Family family, long max, CancellationToken stop)
+    {
+        var bytes = 0L;
 
         // Scan all keys in their newest state, without a snapshot.
-        using var cursor = new Cursor(database, family, snapshot: 0, from: [], to: []);
+        using var cursor = new Cursor(database, family, snapshot: 0, from: [], to: [], fillsCache: false);
         for (
             var isValid = cursor.First();
-            isValid && need <= max && !stop.IsCancellationRequested;
+            isValid && bytes <= max && !stop.IsCancellationRequested;
             isValid = cursor.Next()
         )
         {
-            need += cursor.Key.Length + cursor.Value.Length + EntryBytes;
+            bytes += cursor.Key.Length + cursor.Value.Length + EntryBytes;
         }
 
-        // Never more than what is replaced, which matters where little was removed.
-        return Math.Min(need, files.Bytes);
+        return bytes;
     }
 }

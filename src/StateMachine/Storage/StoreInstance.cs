@@ -23,6 +23,7 @@ internal sealed class StoreInstance : IDisposable
         Start = start;
         Access = new AccessJournal(database.Rocks.Directory!);
         SmallFiles = new SmallFiles(database);
+        Tombstones = new TombstoneCleanup(database);
         database.Catalog.OnChanged(start.Revision);
         // In stores of format 3 or later, most superseded versions go to the column family Former, which is faster to
         // write than the history.
@@ -77,6 +78,8 @@ internal sealed class StoreInstance : IDisposable
     public AccessJournal Access { get; }
 
     public SmallFiles SmallFiles { get; }
+
+    public TombstoneCleanup Tombstones { get; }
 
     /// <summary>Opens a folder.</summary>
     /// <exception cref="StorageException">
@@ -156,9 +159,7 @@ internal sealed class StoreInstance : IDisposable
     /// </param>
     /// <param name="rows">What it has done.</param>
     public void Settle(bool withVersions, long max, out SettledRows rows) =>
-        _changes.OnSettled(
-            new Settlement(Database, _changes.Removed).Step(_changes.Cleared, withVersions, max, out rows)
-        );
+        _changes.OnSettled(new Settlement(Database).Step(_changes.Cleared, withVersions, max, out rows));
 
     /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear()

@@ -56,6 +56,19 @@ internal sealed class TableSizes
         return count;
     }
 
+    /// <summary>The bytes of the keys and values of all tables, as of the last entry that was written.</summary>
+    public static long TotalBytesIn(Database database)
+    {
+        var bytes = 0L;
+        using var cursor = OpenRecords(database);
+        for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
+        {
+            bytes += MetaRecords.ReadSize(cursor.Value).Bytes;
+        }
+
+        return bytes;
+    }
+
     /// <summary>A table's size, including the current entry's changes.</summary>
     public TableSize Of(ReadOnlySpan<byte> table) =>
         _bySpan.TryGetValue(table, out var tracked) ? tracked.Now : default;

@@ -112,7 +112,7 @@ internal static class TransactionEvaluation
             if (
                 rows.Find(SystemTables.Leases, key) is { } row
                 && LeaseRecord.Read(row.Value.Span).Implicit
-                && rows.Lists.RowsOf(lease).Count == 0
+                && rows.Lists.IsEmpty(lease)
             )
             {
                 rows.Delete(SystemTables.Leases, key);

@@ -7,8 +7,6 @@ namespace RaftCluster.Tests.StateMachine;
 /// <summary>What it costs to remove many rows, and to read where they were.</summary>
 public sealed class RemovedRowsTests : IDisposable
 {
-    private const int Rows = 3_000;
-
     private readonly TemporaryFolder _folder = new();
     private readonly RowStore _store;
 
@@ -18,54 +16,6 @@ public sealed class RemovedRowsTests : IDisposable
     {
         _store.Dispose();
         _folder.Dispose();
-    }
-
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void Tidying_leaves_no_markers_of_removed_rows(bool together)
-    {
-        Fill("m/", Rows);
-        _store.Flush();
-        if (together)
-        {
-            Clear("m/");
-        }
-        else
-        {
-            _store.Do(DeleteRange("m/", "m0"));
-        }
-
-        _store.Do(Put("m/z"));
-
-        Assert.True(_store.Tidy(() => long.MaxValue));
-        Assert.False(_store.Tidy(() => long.MaxValue));
-        Assert.Equal(["m/z"], _store.Keys(KeyRange.All));
-        Assert.Equal(Rows, _store.Keys(KeyRange.All, revision: Rows).Length);
-        _store.Dispose();
-        var database = StoreCheckpoint.OpenReadOnly(_folder.Path);
-        var files = database.FilesOf(Family.Rows);
-        database.Leave();
-        Assert.Equal((1, 0), (files.Entries, files.Removals));
-    }
-
-    [Fact]
-    public void Markers_that_are_few_or_far_apart_are_left_alone()
-    {
-        var (few, apart) = (new RemovedKeys(), new RemovedKeys());
-        for (var row = 0; row < Rows; row++)
-        {
-            apart.Add(Bytes($"{row:d5}"));
-            if (row < 500)
-            {
-                few.Add(Bytes($"{row:d5}"));
-            }
-        }
-
-        Assert.Null(few.Take((_, _) => 0, long.MaxValue));
-        Assert.Null(apart.Take((_, _) => 100 << 20, long.MaxValue));
-        Assert.Null(apart.Take((_, _) => 1_000, maxBytes: 2_000));
-        Assert.NotNull(apart.Take((_, _) => 1_000, long.MaxValue));
     }
 
     [Theory]

@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Operations.Retention;
 /// <remarks>
 /// The store has four kinds of cleanup. Settling moves the rows of a large range delete into the history. Sweeping
 /// deletes the history below the floor. Reclaiming rewrites files, which is what frees their disk space. Tidying
-/// rewrites the files of a range with many deleted rows, so that lists need not skip those.
+/// rewrites the files of a range with many deleted rows, once that costs less than it saves.
 /// <para>
 /// Three loops run: <see cref="ProposeCompactionAsync"/> on the leader, <see cref="SweepAsync"/> for the first three
 /// kinds of cleanup, and <see cref="TidyAsync"/> for the fourth.

@@ -361,6 +361,9 @@ internal static unsafe partial class RocksApi
     public static partial void rocksdb_readoptions_set_fill_cache(nint options, byte value);
 
     [LibraryImport(Library)]
+    public static partial void rocksdb_readoptions_set_max_skippable_internal_keys(nint options, ulong value);
+
+    [LibraryImport(Library)]
     public static partial void rocksdb_readoptions_set_snapshot(nint options, nint snapshot);
 
     [LibraryImport(Library)]
