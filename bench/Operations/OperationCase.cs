@@ -17,8 +17,9 @@ internal sealed record OperationStep(StepKind Kind, int Times, string Method, st
 /// <summary>A case of <c>operations.txt</c>, which explains the syntax.</summary>
 /// <param name="Name">Its name, for <c>--only</c>.</param>
 /// <param name="Divisor">A costly case gets the rounds divided by this.</param>
+/// <param name="MaxKibibytes">What a node may write for a round; null for no limit.</param>
 /// <param name="Steps">Its requests, in order.</param>
-internal sealed partial record OperationCase(string Name, int Divisor, List<OperationStep> Steps)
+internal sealed partial record OperationCase(string Name, int Divisor, int? MaxKibibytes, List<OperationStep> Steps)
 {
     public static List<OperationCase> ReadAll()
     {
@@ -28,8 +29,9 @@ internal sealed partial record OperationCase(string Name, int Divisor, List<Oper
         {
             if (line is ['=', ..])
             {
-                var words = line[2..].Split(" /");
-                cases.Add(new OperationCase(words[0], NumberOrOne(words.ElementAtOrDefault(1)), []));
+                var parts = Heading().Match(line).Groups;
+                int? maxKibibytes = parts[3].Success ? NumberOrOne(parts[3].Value) : null;
+                cases.Add(new OperationCase(parts[1].Value, NumberOrOne(parts[2].Value), maxKibibytes, []));
             }
             else if (line is [not '#', ..])
             {
@@ -44,6 +46,9 @@ internal sealed partial record OperationCase(string Name, int Divisor, List<Oper
     }
 
     private static int NumberOrOne(string? text) => string.IsNullOrEmpty(text) ? 1 : int.Parse(text, provider: null);
+
+    [GeneratedRegex(@"^= (\S+)(?: /(\d+))?(?: <(\d+))?$")]
+    private static partial Regex Heading();
 
     [GeneratedRegex(@"^(?:([-+?!])(\d*) )?(\w+) (\S+) ?(.*)$")]
     private static partial Regex Request();

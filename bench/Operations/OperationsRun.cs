@@ -13,6 +13,7 @@ internal sealed class OperationsRun(RaftServers servers, StepSender sender, int 
         + "|---|--:|--:|--:|--:|--:|--:|--:|---|";
 
     private const int IdleSeconds = 10;
+    private const int CleanupSeconds = 5;
     private const double Shrinking = 0.85;
 
     private readonly JsonServer _server = new(servers.Nodes[0]);
@@ -42,7 +43,7 @@ internal sealed class OperationsRun(RaftServers servers, StepSender sender, int 
                         StepKind.Preparation or StepKind.UpToLimit => PrepareAsync(step),
                         StepKind.Largest => SendLargestAsync(one.Name, step),
                         StepKind.Round when rounds > 0 && ReferenceEquals(step, round[0]) => RepeatAsync(
-                            one.Name,
+                            one,
                             round,
                             half: Math.Max(1, rounds / one.Divisor / 2)
                         ),
@@ -76,14 +77,29 @@ internal sealed class OperationsRun(RaftServers servers, StepSender sender, int 
         }
     }
 
-    private async Task RepeatAsync(string name, List<OperationStep> steps, int half)
+    private async Task RepeatAsync(OperationCase one, List<OperationStep> steps, int half)
     {
         await servers.SettleAsync(stop);
         var before = NodeUsage.Of(servers.ProcessIds);
         var first = await MeasureAsync(() => SendAsync(from: 0));
         var second = await MeasureAsync(() => SendAsync(from: half));
+        if (one.MaxKibibytes is not null)
+        {
+            // The rows' ends, and the cleanup that follows them, are part of the cost.
+            await Task.Delay(TimeSpan.FromSeconds(CleanupSeconds), stop);
+            await servers.SettleAsync(stop);
+        }
+
         var used = NodeUsage.Of(servers.ProcessIds).Since(before);
-        Print(name, 2 * half, used, Math.Max(first.WaitMs, second.WaitMs), second.Used.GrowthAfter(first.Used));
+        var findings = second.Used.GrowthAfter(first.Used);
+        var writesTooMuch = used.Written / 1024 / (2 * half) > one.MaxKibibytes;
+        Print(
+            one.Name,
+            2 * half,
+            used,
+            Math.Max(first.WaitMs, second.WaitMs),
+            writesTooMuch ? findings.Append("writes too much") : findings
+        );
 
         async Task SendAsync(int from)
         {
