@@ -117,8 +117,10 @@ public sealed class CutOffTests : IAsyncLifetime
             }
             else if (!isEmpty)
             {
+                // A restore removes its marker just before it writes the identity.
+                var isMarked = File.Exists(Path.Combine(data, DataFolder.UnfinishedRestoreName));
                 Assert.Contains(
-                    "no identity.json: its owner is unknown",
+                    isMarked ? "is from a restore that was interrupted" : "no identity.json: its owner is unknown",
                     DataFolder.Open(data, out _)?.Message,
                     StringComparison.Ordinal
                 );
