@@ -104,8 +104,8 @@ internal static class ReadOnlyMembers
         bool hasSetterCode
     )
     {
-        // Another property's setter can change anything but a constant.
-        if (hasSetterCode && !(field.IsInitOnly && (field.FieldType.IsValueType || field.FieldType == typeof(string))))
+        // Another property's setter can change it, and an init accessor even if it is read-only.
+        if (hasSetterCode)
         {
             throw Ambiguous(property);
         }

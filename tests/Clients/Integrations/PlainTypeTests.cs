@@ -324,12 +324,12 @@ public sealed class PlainTypeTests : AccountTests
 
     private sealed class Bill
     {
-        private int _total;
+        private readonly int _total;
 
         public int[] Lines
         {
             get;
-            set => (field, _total) = (value, value.Sum());
+            init => (field, _total) = (value, value.Sum());
         } = [];
 
         public int Total => _total;
