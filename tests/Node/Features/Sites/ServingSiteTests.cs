@@ -188,7 +188,7 @@ public sealed class ServingSiteTests
         await SaysAsync(eu, us, "rejects the request");
         await WriteBacklogAsync("/v1/tables/free", us);
         await ConfirmAllAsync(eu, us);
-        await ReportAsync(SiteStanding.Blocked, us);
+        await ReportAsync(SiteStanding.Waiting, us);
 
         await using var toUs = await LagAsync(eu, us);
 
@@ -216,6 +216,29 @@ public sealed class ServingSiteTests
         await us.HasTableAsync("late");
         await WritesAsync(us, "/v1/tables/early/rows/us1");
         await WritesAsync(us, "/v1/tables/late/rows/us1");
+        await PassAsync(eu, us);
+    }
+
+    [Fact, Long]
+    public async Task Sites_that_all_wait_for_a_lost_one_keep_serving()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using (var ap = await StartAsync("ap"))
+        {
+            await ShareAsync(Homes, eu, us, ap);
+        }
+
+        await eu.WriteAsync("PUT", "/v1/tables/first", Homes);
+        await FailsAsync(us, "for which it is the home site");
+
+        await us.WriteAsync(
+            "PUT",
+            "/v1/tables/second",
+            """{"sites":["us","eu","ap"],"conflicts":"home","home":{"":"eu"}}"""
+        );
+
+        await ReportAsync(SiteStanding.Waiting, eu, us);
         await PassAsync(eu, us);
     }
 

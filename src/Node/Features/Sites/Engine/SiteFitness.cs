@@ -60,7 +60,7 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
         var standing = obstacles.Select(static one => one.Standing).DefaultIfEmpty().Max();
         var why = failovers.StandbyOf is { } active
             ? $"this site is a standby, and {active} has taken over"
-            : obstacles.Find(static one => one.Standing == SiteStanding.Blocked)?.Why;
+            : obstacles.Find(one => IsDecisive(one, serving))?.Why;
         if (why is null && obstacles.Count > 0 && serving.Exists(site => IsBetter(rows, site, standing, isServing)))
         {
             why = obstacles.First(one => one.Standing == standing).Why;
@@ -69,6 +69,17 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
         Volatile.Write(ref _servingInTerm, why is null ? term : NotServing);
         return (standing, why);
     }
+
+    /// <summary>Whether an obstacle takes this site out although no other is known to be better.</summary>
+    /// <remarks>
+    /// A site that does not respond may be serving. But if another site waits too, that one is probably lost.
+    /// </remarks>
+    private bool IsDecisive(Obstacle obstacle, List<SiteRow> serving) =>
+        obstacle.Standing == SiteStanding.Blocked
+        || (
+            obstacle.Standing == SiteStanding.Waiting
+            && !serving.Exists(site => Responds(site) && LinkTo(site).Standing >= SiteStanding.Waiting)
+        );
 
     /// <summary>Whether clients are better off at another site.</summary>
     /// <remarks>
@@ -152,10 +163,9 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
             return null;
         }
 
-        // A site that does not respond may be serving, and may never end the wait.
         var onlyLags = sites.All(site => site == self || !failovers.Counts(site) || Responds(SiteRow.Read(rows, site)));
         return new(
-            onlyLags ? SiteStanding.Held : SiteStanding.Blocked,
+            onlyLags ? SiteStanding.Held : SiteStanding.Waiting,
             "this site can't write the rows for which it is the home site until it has caught up with all other sites"
         );
     }

@@ -19,6 +19,9 @@ internal enum SiteStanding
     /// <summary>It can't write its own rows until it has caught up with the other sites, which all respond.</summary>
     Held,
 
+    /// <summary>The same, but it waits for a site that does not respond, perhaps until an operator acts.</summary>
+    Waiting,
+
     /// <summary>It can't serve, whatever the other sites do.</summary>
     Blocked,
 
