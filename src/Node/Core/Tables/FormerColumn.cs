@@ -52,14 +52,24 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
         return [.. lost.Concat(stillHidden).DistinctBy(static former => former.Name).Take(TableDefinition.MaxColumns)];
     }
 
-    /// <summary>A table's former columns, together with those of another site whose rows it has.</summary>
+    /// <summary>
+    /// A table's former columns, together with those of another site whose rows it has. Only the site that was asked to
+    /// drop a column knows that it was not just omitted.
+    /// </summary>
     public static ImmutableArray<FormerColumn> Unite(TableDefinition table, IEnumerable<FormerColumn> others) =>
         [
             .. table
                 .FormerColumns.Concat(others.Where(other => !table.IsFree && other.IsHiddenIn(table)))
                 .GroupBy(static former => former.Name)
                 .Select(static same =>
-                    same.Aggregate(static (all, one) => all with { Values = all.Values | one.Values })
+                    same.Aggregate(
+                        static (all, one) =>
+                            all with
+                            {
+                                Values = all.Values | one.Values,
+                                IsOmitted = all.IsOmitted && one.IsOmitted,
+                            }
+                    )
                 )
                 .Take(TableDefinition.MaxColumns),
         ];

@@ -212,6 +212,27 @@ public sealed class UnitedDefinitionsTests
         Assert.Equal((409, true), (rejected.Status, rejected.Text.Contains("only eu", StringComparison.Ordinal)));
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Dropped_values_stay_hidden_at_the_next_owner(bool isAfterFailback)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await EnsureAsync(eu, "gone");
+        await eu.SetAsync("k", """{"gone":"secret"}""");
+        await HasColumnsAsync("n gone", us);
+        var (owner, next) = isAfterFailback ? (us, eu) : (eu, us);
+        await (isAfterFailback ? RunAsync(us, "site failover eu --yes") : Task.CompletedTask);
+        await owner.WriteAsync("DELETE", $"{Table}/columns/gone");
+        await HasColumnsAsync("n", next);
+        await RunAsync(us, $"site {(isAfterFailback ? "failback" : "failover")} eu --yes");
+
+        var added = await next.SendAsync("PUT", $"{Table}/columns/gone", """{"type":"string","nullable":true}""");
+
+        Assert.Equal(409, added.Status);
+        Assert.DoesNotContain("secret", (await next.GetAsync($"{Table}/rows/k")).Text, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("POST", "/ensure", """{"columns":[{"name":"gone","type":"string","nullable":true}]}""", false)]
     [InlineData("POST", "/ensure", """{"columns":[{"name":"other","type":"any","nullable":true}]}""", false)]

@@ -105,7 +105,7 @@ internal sealed partial record LocalSite(
         CancellationToken stop
     )
     {
-        // This site can't tell how the owner has lost a column, so it never takes one for dropped.
+        // A lost column counts as omitted, until the other site's former columns say that it was dropped.
         var before = WithMissedColumns(known?.Definition ?? definition, definition);
         before = before with { FormerColumns = FormerColumn.Unite(before, definition.FormerColumns) };
         definition = definition with

@@ -118,7 +118,7 @@ internal sealed class UnitedDefinitions(LocalSite local)
 
     /// <summary>
     /// Stores the other site's former columns, so that this site, which can add and widen columns, does not show their
-    /// values. The table's first site keeps its own, because it knows which values it has erased.
+    /// values. The table's first site knows which values it has erased, so it only learns which were dropped on purpose.
     /// </summary>
     /// <returns>The table afterwards.</returns>
     public async ValueTask<Table?> AdoptFormerColumnsAsync(
@@ -132,14 +132,22 @@ internal sealed class UnitedDefinitions(LocalSite local)
         if (
             remote.FormerColumns.IsEmpty
             || table is not { Definition: { Sites: [var first, ..] } here }
-            || first == self.Name
             || !BothUnite(self, head)
         )
         {
             return table;
         }
 
-        var former = FormerColumn.Unite(here, remote.FormerColumns);
+        var others =
+            first == self.Name
+                ? here.FormerColumns.Select(own =>
+                    own with
+                    {
+                        IsOmitted = remote.FindFormer(own.Name)?.IsOmitted ?? true,
+                    }
+                )
+                : remote.FormerColumns;
+        var former = FormerColumn.Unite(here, others);
         return former.SequenceEqual(here.FormerColumns)
             ? table
             : await local.DefineAsync(table.Name, table, here with { FormerColumns = former }, stop);
