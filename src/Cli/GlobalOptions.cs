@@ -120,11 +120,11 @@ internal sealed class GlobalOptions
     )
     {
         var (endpoints, saved) = target;
-        var (token, file) = TokenOf(tokenFile ?? parsed.GetValue(TokenFile), saved?.TokenFile, terminal);
         var authorities = FileOf(caFile ?? parsed.GetValue(Authorities) ?? terminal.Variable("RAFT_CA") ?? saved?.Ca);
         var certificate = parsed.GetValue(Certificate) ?? terminal.Variable("RAFT_CERT");
-        // The context's key fits only the context's certificate.
-        var savedKey = certificate is null ? saved?.CertKey : null;
+        // Another certificate names another caller: the context's key does not fit it, and its token would override it.
+        var identity = certificate is null ? saved : null;
+        var (token, file) = TokenOf(tokenFile ?? parsed.GetValue(TokenFile), identity?.TokenFile, terminal);
         var options = new RaftClusterOptions
         {
             Token = token,
@@ -133,7 +133,7 @@ internal sealed class GlobalOptions
             TokenFile = File.Exists(file) && new FileInfo(file).Length > 0 ? file : null,
             Authorities = authorities is null ? null : ReadAuthorities(authorities, terminal),
             CertificateFile = FileOf(certificate ?? saved?.Cert),
-            KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Variable("RAFT_CERT_KEY") ?? savedKey),
+            KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Variable("RAFT_CERT_KEY") ?? identity?.CertKey),
             Time = terminal.Time,
             Endpoints = endpoints,
             HedgeWrites = parsed.GetValue(HedgeWrites),

@@ -116,6 +116,18 @@ public sealed class ContextTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Certificate_of_a_flag_replaces_the_token()
+    {
+        _ = await RunAsync(ExitCodes.Ok, "cert", "ca", "--folder", _folder);
+        _ = await RunAsync(ExitCodes.Ok, "cert", "client", "app", "--folder", _folder);
+        var app = Path.Combine(_folder, "app");
+
+        _ = await RunAsync(ExitCodes.Ok, "table", "list", "--cert", $"{app}.crt", "--cert-key", $"{app}.key");
+
+        Assert.Equal([null], TokensAt(_prod));
+    }
+
+    [Fact]
     public async Task Typed_url_of_another_site_does_not_get_the_token()
     {
         _ = _prod.On("GET", "/v1/sites", 200, """{"name":"eu","items":[]}""");
