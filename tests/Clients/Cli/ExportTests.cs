@@ -100,6 +100,18 @@ public sealed class ExportTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Column_named_key_does_not_become_the_key_of_a_new_table()
+    {
+        const string Rows = """[{"id":"a","key":"theme","v":"dark"},{"id":"b","key":"theme","v":"light"}]""";
+        await RunAsync("import - --table t --key id --create", input: Rows);
+
+        await RunAsync($"export t {PathOf("t.csv")}");
+        await RunAsync($"import {PathOf("t.csv")} --table u --create");
+
+        Assert.Equal(await RowsAsync("tables/t/rows"), await RowsAsync("tables/u/rows"));
+    }
+
+    [Fact]
     public async Task Bytes_content_types_and_expiry_of_kv_are_kept()
     {
         await _node.WriteAsync("POST", "/v3/kv/put", """{"key":"/wA=","value":"/wA="}""");

@@ -166,6 +166,7 @@ public sealed class ImportTests : IAsyncLifetime
                 ExitCodes.Usage,
                 "it has columns: specify the target table with --table"
             },
+            { """{"key":"a","value":{"n":1}}""", "--table kv", ExitCodes.Usage, "make the value a string" },
             { """{"key":"a","value":"1"}""", "--table users", ExitCodes.Usage, "it has no columns" },
             { """{"key":"a","value":{"n":1}}""", "--table users", ExitCodes.NotFound, "users" },
             { "", "--to x", ExitCodes.Usage, "--to requires --prefix" },

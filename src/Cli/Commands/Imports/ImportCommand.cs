@@ -63,19 +63,12 @@ internal static class ImportCommand
         )
         {
             file,
-            etcd.From,
-            etcd.Others,
-            etcd.UntilEqual,
             table,
-            prefix,
-            to,
             format,
-            batch,
-            keep,
-            leased,
-            skip,
         };
         var csvOptions = new CsvOptionsOf(command);
+        Option[] lessCommon = [prefix, to, batch, keep, leased, skip, etcd.From, etcd.Others, etcd.UntilEqual];
+        Array.ForEach(lessCommon, command.Add);
         command.Validators.Add(result =>
         {
             if (result.GetResult(to) is not null && result.GetResult(prefix) is null)

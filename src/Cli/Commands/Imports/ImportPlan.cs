@@ -51,6 +51,8 @@ internal sealed record ImportPlan(
         row switch
         {
             { Error: { } error } => error,
+            { IsObject: true } when Table is "kv" =>
+                "its value is an object, but kv has only text and bytes: make the value a string, or choose another table",
             { IsObject: true } when !HasColumns => "it has columns: specify the target table with --table",
             { IsObject: false } when HasColumns =>
                 $"it has no columns, and so can't be imported into the table {Table}: --key key makes each object a row",

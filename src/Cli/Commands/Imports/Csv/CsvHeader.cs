@@ -50,7 +50,9 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
     /// <exception cref="InvalidDataException">No line is the header, or several may be.</exception>
     internal static CsvHeader Find(byte[] start, string[]? columns, CsvOptions options, CsvWarnings warnings)
     {
-        var key = options.Generated is null ? options.Key ?? CsvCell.KeyHeading(columns ?? []) : null;
+        var key = options.Generated is null
+            ? options.Key ?? CsvCell.KeyHeading(columns ?? ColumnsOfExport(start, options))
+            : null;
         var lines = (
             from line in LineStarts(start)
                 .Index()
@@ -251,6 +253,14 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
 
     private int[] PlacesOf(string names) =>
         PlaceOf(names) is >= 0 and var whole ? [whole] : [.. names.Split(',').Select(PlaceOf)];
+
+    /// <summary>The columns in the first line, if that begins with the heading which an export gives its keys.</summary>
+    private static string[] ColumnsOfExport(byte[] start, CsvOptions options) =>
+        Read(start, new(1, LineStarts(start).FirstOrDefault(), ',', []), key: null, options).Headings
+            is [var first, .. var columns]
+        && first == CsvCell.KeyHeading(columns)
+            ? columns
+            : [];
 
     /// <summary>Gives a line its headings; it gets none if its quotes don't fit its separator.</summary>
     private static CsvHeader Read(byte[] start, CsvHeader line, string? key, CsvOptions options)
