@@ -74,7 +74,7 @@ internal static class ConfigurationCheck
     {
         log.Add(
             $"the user {ProcessUser.Name} can't read the data directory {options.Data}, so the options were not compared "
-                + "with it: run the check as the node's user"
+                + "with it. Run the check as the node's user; if this is that user, the node will not start"
         );
 
         // Otherwise the node's address is the one in that directory.
