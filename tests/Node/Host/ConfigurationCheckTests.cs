@@ -1,7 +1,6 @@
 using System.Collections;
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Cli;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.Node.Http;
