@@ -52,27 +52,21 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
         return [.. lost.Concat(stillHidden).DistinctBy(static former => former.Name).Take(TableDefinition.MaxColumns)];
     }
 
-    /// <summary>
-    /// A table's former columns, together with those of another site whose rows it has. Only the site that was asked to
-    /// drop a column knows that it was not just omitted.
-    /// </summary>
+    /// <summary>A table's former columns, together with those of another site whose rows it has.</summary>
     public static ImmutableArray<FormerColumn> Unite(TableDefinition table, IEnumerable<FormerColumn> others) =>
         [
             .. table
                 .FormerColumns.Concat(others.Where(other => !table.IsFree && other.IsHiddenIn(table)))
                 .GroupBy(static former => former.Name)
                 .Select(static same =>
-                    same.Aggregate(
-                        static (all, one) =>
-                            all with
-                            {
-                                Values = all.Values | one.Values,
-                                IsOmitted = all.IsOmitted && one.IsOmitted,
-                            }
-                    )
+                    same.Aggregate(static (all, one) => all with { Values = all.Values | one.Values })
                 )
                 .Take(TableDefinition.MaxColumns),
         ];
+
+    /// <summary>Former columns that were dropped or omitted as another definition says, if it knows them.</summary>
+    public static ImmutableArray<FormerColumn> LostAsIn(TableDefinition source, ImmutableArray<FormerColumn> columns) =>
+        [.. columns.Select(one => one with { IsOmitted = (source.FindFormer(one.Name) ?? one).IsOmitted })];
 
     /// <summary>Whether a change of the table may show values of this column that were hidden.</summary>
     public bool IsRevealed(TableDefinition before, TableDefinition after) =>

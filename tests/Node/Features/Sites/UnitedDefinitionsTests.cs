@@ -233,6 +233,32 @@ public sealed class UnitedDefinitionsTests
         Assert.DoesNotContain("secret", (await next.GetAsync($"{Table}/rows/k")).Text, StringComparison.Ordinal);
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Site_that_missed_a_columns_return_does_not_keep_it_dropped(bool failsOver)
+    {
+        const string Gone = """{"name":"gone","type":"string","nullable":true}""";
+        const string Without = """{"sites":["eu","us"],"columns":[{"name":"n","type":"number","nullable":true}]}""";
+        var with = Without.Replace("}]", $"}},{Gone}]", StringComparison.Ordinal);
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(with, eu, us);
+        await eu.SetAsync("k", """{"gone":"kept"}""");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/gone");
+        await HasColumnsAsync("n", us);
+        await SeparateAsync(eu, us);
+        await eu.WriteAsync("PUT", Table, with);
+        await eu.WriteAsync("PUT", Table, Without);
+        await LinkAsync(eu, us);
+        await us.SetAsync("late", """{"n":1}""");
+        await eu.SeesAsync("late", """{"n":1}""");
+        await (failsOver ? RunAsync(us, "site failover eu --yes") : Task.CompletedTask);
+        var owner = failsOver ? us : eu;
+
+        await owner.WriteAsync("PUT", $"{Table}/columns/gone", """{"type":"string","nullable":true}""");
+
+        await owner.SeesAsync("k", """{"n":null,"gone":"kept"}""");
+    }
+
     [Theory]
     [InlineData("POST", "/ensure", """{"columns":[{"name":"gone","type":"string","nullable":true}]}""", false)]
     [InlineData("POST", "/ensure", """{"columns":[{"name":"other","type":"any","nullable":true}]}""", false)]

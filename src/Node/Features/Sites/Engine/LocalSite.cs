@@ -105,7 +105,7 @@ internal sealed partial record LocalSite(
         CancellationToken stop
     )
     {
-        // A lost column counts as omitted, until the other site's former columns say that it was dropped.
+        // A lost column counts as omitted, unless the new definition says that it was dropped.
         var before = WithMissedColumns(known?.Definition ?? definition, definition);
         before = before with { FormerColumns = FormerColumn.Unite(before, definition.FormerColumns) };
         definition = definition with
@@ -113,7 +113,10 @@ internal sealed partial record LocalSite(
             ChangedDefaults = definition.IsFree ? [] : ChangedDefaults.After(before, definition),
             IsEnsured = known is { Definition.IsEnsured: true },
             FormerColumns = Writable.At(Consensus.StateVersion).EnsuredTables
-                ? FormerColumn.After(before, definition, Store.Applied.Revision, named: null)
+                ? FormerColumn.LostAsIn(
+                    definition,
+                    FormerColumn.After(before, definition, Store.Applied.Revision, named: null)
+                )
                 : [],
         };
         var put = new Operation.Put(

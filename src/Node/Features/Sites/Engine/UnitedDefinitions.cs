@@ -72,6 +72,9 @@ internal sealed class UnitedDefinitions(LocalSite local)
             there = there with { Sites = sites, Sharing = there.Sharing with { Edition = edition } };
         }
 
+        // The site that brings the loss of a column knows whether that was on purpose.
+        var lost = remote.FormerColumns.Where(one => here.Find(one.Name) is not null && united.Find(one.Name) is null);
+        united = united with { FormerColumns = [.. lost, .. united.FormerColumns] };
         var isNews = united.Sharing != here.Sharing;
         return (isNews ? await local.DefineAsync(table.Name, table, united, stop) : table, there);
 
@@ -118,7 +121,8 @@ internal sealed class UnitedDefinitions(LocalSite local)
 
     /// <summary>
     /// Stores the other site's former columns, so that this site, which can add and widen columns, does not show their
-    /// values. The table's first site knows which values it has erased, so it only learns which were dropped on purpose.
+    /// values. The table's first site keeps its own, because it knows which values it has erased. Only the owner's word
+    /// on how a column was lost replaces this site's, because any other site may have missed its return.
     /// </summary>
     /// <returns>The table afterwards.</returns>
     public async ValueTask<Table?> AdoptFormerColumnsAsync(
@@ -138,16 +142,12 @@ internal sealed class UnitedDefinitions(LocalSite local)
             return table;
         }
 
-        var others =
-            first == self.Name
-                ? here.FormerColumns.Select(own =>
-                    own with
-                    {
-                        IsOmitted = remote.FindFormer(own.Name)?.IsOmitted ?? true,
-                    }
-                )
-                : remote.FormerColumns;
-        var former = FormerColumn.Unite(here, others);
+        var former = first == self.Name ? here.FormerColumns : FormerColumn.Unite(here, remote.FormerColumns);
+        if (local.ReadFailovers().OwnerOf(here, self.Name) == head.Site.Name)
+        {
+            former = FormerColumn.LostAsIn(remote, former);
+        }
+
         return former.SequenceEqual(here.FormerColumns)
             ? table
             : await local.DefineAsync(table.Name, table, here with { FormerColumns = former }, stop);
