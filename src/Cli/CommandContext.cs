@@ -159,9 +159,24 @@ internal sealed class CommandContext(
     /// <summary>Passes this command's context on to each raftctl that a child process runs.</summary>
     internal void PassContextTo(ProcessStartInfo child)
     {
-        if (Saved is not null)
+        if (Saved is null)
         {
-            child.Environment[Target.ContextVariable] = Saved.Name;
+            return;
+        }
+
+        child.Environment[Target.ContextVariable] = Saved.Name;
+
+        // Otherwise the child would act as the context's caller, whom these flags have replaced.
+        Pass("RAFT_TOKEN_FILE", globals.TokenFile);
+        Pass("RAFT_CERT", globals.Certificate);
+        Pass("RAFT_CERT_KEY", globals.Key);
+
+        void Pass(string variable, Option<string?> flag)
+        {
+            if (parsed.GetValue(flag) is { Length: > 0 } file)
+            {
+                child.Environment[variable] = Path.GetFullPath(file);
+            }
         }
     }
 

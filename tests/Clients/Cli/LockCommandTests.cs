@@ -55,11 +55,25 @@ public sealed class LockCommandTests : IAsyncLifetime
         prompt.Variables["RAFTCTL_CONTEXTS"] = file;
         string[] command = OperatingSystem.IsWindows()
             ? ["cmd", "/c", "if", "not", "%RAFT_CONTEXT%==prod", "exit", "1"]
-            : ["sh", "-c", "test \"$RAFT_CONTEXT\" = prod"];
+            : ["sh", "-c", "test \"$RAFT_CONTEXT\" = prod && grep -q mine \"$RAFT_TOKEN_FILE\""];
+        var token = Path.GetTempFileName();
+        await File.WriteAllTextAsync(token, "mine", TestContext.Current.CancellationToken);
 
-        var code = await prompt.RunAsync(["lock", "jobs", "--owner", "me", "--context", "prod", "--", .. command]);
+        var code = await prompt.RunAsync([
+            "lock",
+            "jobs",
+            "--owner",
+            "me",
+            "--context",
+            "prod",
+            "--token-file",
+            token,
+            "--",
+            .. command,
+        ]);
 
         File.Delete(file);
+        File.Delete(token);
         Assert.Equal(0, code);
     }
 
