@@ -99,14 +99,14 @@ public sealed class ExportTests : IAsyncLifetime
         );
     }
 
-    [Fact]
-    public async Task Column_named_key_does_not_become_the_key_of_a_new_table()
+    [Theory, InlineData(','), InlineData(';')]
+    public async Task Column_named_key_does_not_become_the_key_of_a_new_table(char separator)
     {
         const string Rows = """[{"id":"a","key":"theme","v":"dark"},{"id":"b","key":"theme","v":"light"}]""";
         await RunAsync("import - --table t --key id --create", input: Rows);
 
-        await RunAsync($"export t {PathOf("t.csv")}");
-        await RunAsync($"import {PathOf("t.csv")} --table u --create");
+        var export = await RunAsync("export t --format csv");
+        await RunAsync("import - --table u --format csv --create", input: export.ExactOut.Replace(',', separator));
 
         Assert.Equal(await RowsAsync("tables/t/rows"), await RowsAsync("tables/u/rows"));
     }

@@ -58,7 +58,7 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
                 .Index()
                 .Skip(options.HeaderLine - 1 ?? 0)
                 .Take(options.HeaderLine is null ? MaxLines : 1)
-            from separator in options.Separator?.ToString() ?? ",;\t|"
+            from separator in SeparatorsOf(options)
             select Read(start, new(line.Index + 1, line.Item, separator, []), key, options)
         ).ToList();
         var quoted = LinesInQuotes(lines, minCells: 1).ToHashSet();
@@ -256,11 +256,15 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
 
     /// <summary>The columns in the first line, if that begins with the heading which an export gives its keys.</summary>
     private static string[] ColumnsOfExport(byte[] start, CsvOptions options) =>
-        Read(start, new(1, LineStarts(start).FirstOrDefault(), ',', []), key: null, options).Headings
-            is [var first, .. var columns]
-        && first == CsvCell.KeyHeading(columns)
-            ? columns
-            : [];
+        SeparatorsOf(options)
+            .Select(separator => Read(start, new(1, LineStarts(start).FirstOrDefault(), separator, []), null, options))
+            .FirstOrDefault(static line =>
+                line.Headings is [var first, _, ..] && first == CsvCell.KeyHeading(line.Headings[1..])
+            )
+            ?.Headings[1..]
+        ?? [];
+
+    private static string SeparatorsOf(CsvOptions options) => options.Separator?.ToString() ?? ",;\t|";
 
     /// <summary>Gives a line its headings; it gets none if its quotes don't fit its separator.</summary>
     private static CsvHeader Read(byte[] start, CsvHeader line, string? key, CsvOptions options)
