@@ -233,8 +233,8 @@ public sealed class UnitedDefinitionsTests
         Assert.DoesNotContain("secret", (await next.GetAsync($"{Table}/rows/k")).Text, StringComparison.Ordinal);
     }
 
-    [Theory, InlineData(false), InlineData(true)]
-    public async Task Site_that_missed_a_columns_return_does_not_keep_it_dropped(bool failsOver)
+    [Theory, InlineData(false, false), InlineData(true, false), InlineData(true, true)]
+    public async Task Site_that_missed_a_columns_return_does_not_keep_it_dropped(bool failsOver, bool isForced)
     {
         const string Gone = """{"name":"gone","type":"string","nullable":true}""";
         const string Without = """{"sites":["eu","us"],"columns":[{"name":"n","type":"number","nullable":true}]}""";
@@ -248,10 +248,11 @@ public sealed class UnitedDefinitionsTests
         await SeparateAsync(eu, us);
         await eu.WriteAsync("PUT", Table, with);
         await eu.WriteAsync("PUT", Table, Without);
+        await eu.SetAsync("late", """{"n":1}""");
+        await (isForced ? RunAsync(us, "site failover eu --force --yes") : Task.CompletedTask);
         await LinkAsync(eu, us);
-        await us.SetAsync("late", """{"n":1}""");
-        await eu.SeesAsync("late", """{"n":1}""");
-        await (failsOver ? RunAsync(us, "site failover eu --yes") : Task.CompletedTask);
+        await us.SeesAsync("late", """{"n":1}""");
+        await (failsOver && !isForced ? RunAsync(us, "site failover eu --yes") : Task.CompletedTask);
         var owner = failsOver ? us : eu;
 
         await owner.WriteAsync("PUT", $"{Table}/columns/gone", """{"type":"string","nullable":true}""");

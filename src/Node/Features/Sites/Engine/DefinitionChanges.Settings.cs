@@ -55,6 +55,10 @@ internal sealed partial class DefinitionChanges
 
     public bool HasChanged(string column) => _changes.Contains(Kind + column);
 
+    /// <summary>Whether these changes add or drop a column later than all that the others do.</summary>
+    public bool HasReplaced(DefinitionChanges others, string column) =>
+        _changes[Exists + column].Any(one => others._changes[Exists + column].All(one.Replaces));
+
     /// <summary>Adds the differences between two definitions, as changes that a site has made.</summary>
     public DefinitionChanges Record(TableDefinition before, TableDefinition after, ulong author)
     {

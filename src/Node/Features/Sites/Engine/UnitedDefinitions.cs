@@ -72,9 +72,10 @@ internal sealed class UnitedDefinitions(LocalSite local)
             there = there with { Sites = sites, Sharing = there.Sharing with { Edition = edition } };
         }
 
-        // The site that brings the loss of a column knows whether that was on purpose.
-        var lost = remote.FormerColumns.Where(one => here.Find(one.Name) is not null && united.Find(one.Name) is null);
+        // Only the site that has a column's latest loss knows whether that was on purpose.
+        var lost = remote.FormerColumns.Where(one => theirs.HasReplaced(own, one.Name));
         united = united with { FormerColumns = [.. lost, .. united.FormerColumns] };
+        there = there with { FormerColumns = FormerColumn.LostAsIn(united, there.FormerColumns) };
         var isNews = united.Sharing != here.Sharing;
         return (isNews ? await local.DefineAsync(table.Name, table, united, stop) : table, there);
 
@@ -121,8 +122,7 @@ internal sealed class UnitedDefinitions(LocalSite local)
 
     /// <summary>
     /// Stores the other site's former columns, so that this site, which can add and widen columns, does not show their
-    /// values. The table's first site keeps its own, because it knows which values it has erased. Only the owner's word
-    /// on how a column was lost replaces this site's, because any other site may have missed its return.
+    /// values. The table's first site keeps its own, because it knows which values it has erased.
     /// </summary>
     /// <returns>The table afterwards.</returns>
     public async ValueTask<Table?> AdoptFormerColumnsAsync(
@@ -136,18 +136,14 @@ internal sealed class UnitedDefinitions(LocalSite local)
         if (
             remote.FormerColumns.IsEmpty
             || table is not { Definition: { Sites: [var first, ..] } here }
+            || first == self.Name
             || !BothUnite(self, head)
         )
         {
             return table;
         }
 
-        var former = first == self.Name ? here.FormerColumns : FormerColumn.Unite(here, remote.FormerColumns);
-        if (local.ReadFailovers().OwnerOf(here, self.Name) == head.Site.Name)
-        {
-            former = FormerColumn.LostAsIn(remote, former);
-        }
-
+        var former = FormerColumn.Unite(here, remote.FormerColumns);
         return former.SequenceEqual(here.FormerColumns)
             ? table
             : await local.DefineAsync(table.Name, table, here with { FormerColumns = former }, stop);
