@@ -233,6 +233,27 @@ public sealed class UnitedDefinitionsTests
         Assert.DoesNotContain("secret", (await next.GetAsync($"{Table}/rows/k")).Text, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Drop_wins_over_a_concurrent_omission()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await eu.WriteAsync("PUT", $"{Table}/columns/gone", """{"type":"string","nullable":true}""");
+        await eu.SetAsync("k", """{"gone":"secret"}""");
+        await HasColumnsAsync("n gone", us);
+        await SeparateAsync(eu, us);
+        await eu.WriteAsync("PUT", Table, Two);
+        await RunAsync(us, "site failover eu --force --yes");
+        await us.WriteAsync("DELETE", $"{Table}/columns/gone");
+        await LinkAsync(eu, us);
+        await RunAsync(us, "site failback eu --yes");
+
+        var added = await eu.SendAsync("PUT", $"{Table}/columns/gone", """{"type":"string","nullable":true}""");
+
+        Assert.Equal(409, added.Status);
+    }
+
     [Theory, InlineData(false, false), InlineData(true, false), InlineData(true, true)]
     public async Task Site_that_missed_a_columns_return_does_not_keep_it_dropped(bool failsOver, bool isForced)
     {

@@ -55,9 +55,18 @@ internal sealed partial class DefinitionChanges
 
     public bool HasChanged(string column) => _changes.Contains(Kind + column);
 
-    /// <summary>Whether these changes add or drop a column later than all that the others do.</summary>
-    public bool HasReplaced(DefinitionChanges others, string column) =>
-        _changes[Exists + column].Any(one => others._changes[Exists + column].All(one.Replaces));
+    /// <summary>
+    /// Whether the loss of a column in these changes wins over what the others say of it. The later one wins, and of
+    /// concurrent ones a drop on purpose.
+    /// </summary>
+    public bool Overrules(DefinitionChanges others, FormerColumn lost)
+    {
+        var rivals = others._changes[Exists + lost.Name];
+        return _changes[Exists + lost.Name]
+            .Any(one =>
+                rivals.All(one.Replaces) || !(lost.IsOmitted || rivals.Any(rival => rival.Seen.Covers(one.Seen)))
+            );
+    }
 
     /// <summary>Adds the differences between two definitions, as changes that a site has made.</summary>
     public DefinitionChanges Record(TableDefinition before, TableDefinition after, ulong author)

@@ -73,7 +73,7 @@ internal sealed class UnitedDefinitions(LocalSite local)
         }
 
         // Only the site that has a column's latest loss knows whether that was on purpose.
-        var lost = remote.FormerColumns.Where(one => theirs.HasReplaced(own, one.Name));
+        var lost = remote.FormerColumns.Where(one => theirs.Overrules(own, one));
         united = united with { FormerColumns = [.. lost, .. united.FormerColumns] };
         there = there with { FormerColumns = FormerColumn.LostAsIn(united, there.FormerColumns) };
         var isNews = united.Sharing != here.Sharing;
