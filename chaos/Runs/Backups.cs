@@ -265,11 +265,12 @@ internal sealed class Backups(FaultContext context, Random chance)
             return;
         }
 
+        // The copy is read on loopback without the cluster's tokens, which a recovered node must be told to do without.
         await using var node = new NodeProcess(
             context.Program,
             id,
             member.Url,
-            [.. PlaceOf(id, data, member), "--exit-with-parent"],
+            [.. PlaceOf(id, data, member), "--exit-with-parent", "--insecure"],
             new Dictionary<string, string>(),
             $"{data}.out"
         );
