@@ -197,7 +197,7 @@ internal sealed unsafe class Cursor : IDisposable
         if (error != 0)
         {
             var failure = RocksException.From(error);
-            HasGivenUp = failure.Message.Contains("Too many internal keys skipped", StringComparison.Ordinal);
+            HasGivenUp = StorageFailure.IsTombstoneLimit(_database.Folder, failure);
             if (!HasGivenUp)
             {
                 throw StorageFailure.From(_database.Folder, failure);

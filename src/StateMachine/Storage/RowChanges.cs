@@ -299,6 +299,7 @@ internal sealed partial class RowChanges(
             // The entry was not written, so the caches have rows that the store lacks.
             _cache.Clear();
             _leases.ForgetCounts();
+            database.Gaps.Clear();
             _isCacheAheadOfStore = false;
         }
 
@@ -355,6 +356,7 @@ internal sealed partial class RowChanges(
         batch.Delete(Family.Rows, rowKey);
         database.Unflushed.Add(rowKey);
         database.CreditOf(Family.Rows).OnDeleted(rowKey, record.Length);
+        database.Gaps.OnRemoved(rowKey, revision);
         _leases.OnRowRemoved(rowKey);
         // An empty pending row hides the stored one from the entry's later transactions.
         AddPending(rowKey, default);

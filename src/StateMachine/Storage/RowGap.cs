@@ -6,12 +6,21 @@ internal sealed record RowGap(byte[] From, byte[] To, long Since, long Steps)
 {
     public const int MaxKeyLength = 4 << 10;
 
+    // After this many revisions that only append, the filled part is taken for the dense end of a queue or a log.
+    private const int MaxAppends = 8;
+
+    private int _appends;
+    private long _lastAppend;
+
     // The filled part spans all keys that were inserted. Without any, its start is after its end.
     public byte[] FilledFrom { get; private set; } = To;
     public byte[] FilledTo { get; private set; } = From;
 
     /// <summary>The revision of the first insert. Before it, the whole range is empty.</summary>
     public long FilledAt { get; private set; } = long.MaxValue;
+
+    /// <summary>The keys in the filled part; null if a scan must step through it.</summary>
+    public GapKeys? Keys { get; set; } = new();
 
     // The filled part lacks the inserts of the revisions after Checked, up to Unreported.
     public long Checked { get; set; } = Since;
@@ -36,26 +45,37 @@ internal sealed record RowGap(byte[] From, byte[] To, long Since, long Steps)
             (FilledFrom, FilledTo) = (From, To);
         }
 
+        // Other sequences of inserts, such as those of random keys, never reach the limit.
+        _appends = IsBefore(rowKey, FilledTo) ? int.MinValue : _appends + (revision > _lastAppend ? 1 : 0);
+        _lastAppend = revision;
+        if (_appends == MaxAppends || Keys?.TryAdd(rowKey, revision) == false)
+        {
+            Keys = null;
+        }
+
         FilledAt = Math.Min(FilledAt, revision);
         FilledFrom = IsBefore(rowKey, FilledFrom) ? rowKey.ToArray() : FilledFrom;
         FilledTo = IsBefore(rowKey, FilledTo) ? FilledTo : [.. rowKey, 0];
     }
 
-    /// <summary>A piece of it; null if that has no keys, or is all filled.</summary>
+    /// <summary>A piece of it; null if that has no keys, or says nothing about them.</summary>
     public RowGap? Cut(byte[] from, byte[] to)
     {
-        if (!IsBefore(from, to) || !(IsBefore(from, FilledFrom) || IsBefore(FilledTo, to)))
+        if (!IsBefore(from, to) || !(IsBefore(from, FilledFrom) || IsBefore(FilledTo, to) || Keys is not null))
         {
             return null;
         }
 
         var isFilled = IsBefore(FilledFrom, to) && IsBefore(from, FilledTo);
+        var filledFrom = IsBefore(FilledFrom, from) ? from : FilledFrom;
+        var filledTo = IsBefore(to, FilledTo) ? to : FilledTo;
         return this with
         {
             From = from,
             To = to,
-            FilledFrom = isFilled ? FilledFrom : to,
-            FilledTo = isFilled ? FilledTo : from,
+            FilledFrom = isFilled ? filledFrom : to,
+            FilledTo = isFilled ? filledTo : from,
+            Keys = Keys?.Cut(from, to),
         };
     }
 }

@@ -11,7 +11,7 @@ internal readonly record struct GapKind(bool IsStale, bool IsPast);
 internal readonly record struct SkippedRange(byte[] From, byte[] To, long Steps = 0, bool IsStale = false);
 
 /// <summary>
-/// Remembers ranges of row keys that have many removed rows and no current one, such as the front of a queue, so that
+/// Remembers ranges of row keys that have many removed rows and few current ones, such as the front of a queue, so that
 /// a <see cref="RowCursor"/> jumps over them. It is only in memory and differs between nodes. Applying uses it too, so
 /// it must never hide a row. Thread-safe.
 /// </summary>
@@ -42,12 +42,32 @@ internal sealed class RowGaps
             _lastInsert = Math.Max(_lastInsert, revision);
             foreach (var layer in _layers)
             {
-                layer.Fill(rowKey, revision);
+                layer.FirstAt(rowKey)?.Fill(rowKey, revision);
             }
         }
     }
 
-    /// <summary>Adds a range that had no row at <see cref="RowGap.Since"/>.</summary>
+    public void OnRemoved(ReadOnlySpan<byte> rowKey, long revision)
+    {
+        lock (_gate)
+        {
+            foreach (var layer in _layers)
+            {
+                layer.FirstAt(rowKey)?.Keys?.OnRemoved(rowKey, revision);
+            }
+        }
+    }
+
+    /// <summary>Called if an entry was not written, because the gaps include its removals.</summary>
+    public void Clear()
+    {
+        lock (_gate)
+        {
+            _layers.Clear();
+        }
+    }
+
+    /// <summary>Adds a range that had no row at <see cref="RowGap.Since"/>, except in its filled part.</summary>
     /// <param name="newest">The newest revision that the caller has seen.</param>
     public void Add(RowGap gap, GapKind kind, long newest)
     {
@@ -63,6 +83,7 @@ internal sealed class RowGaps
             // Nobody has reported the inserts from before the store was opened, but every view has those.
             gap.Unreported = Math.Max(_lastInsert, newest);
             gap.LastUse = layer.LastUse = ++_uses;
+            gap.Keys = kind.IsPast ? null : gap.Keys;
             layer.Add(gap);
         }
     }
@@ -100,6 +121,32 @@ internal sealed class RowGaps
         }
 
         return ranges;
+    }
+
+    /// <summary>The only keys that may have rows in a part that <see cref="Find"/> has left; null if not known.</summary>
+    /// <param name="revision">The revision of the reader's view.</param>
+    public List<byte[]>? KeysBetween(byte[] from, byte[] to, long revision, bool withStale)
+    {
+        lock (_gate)
+        {
+            foreach (var layer in _layers)
+            {
+                if (
+                    (withStale || !layer.Kind.IsStale)
+                    && layer.FirstAt(from) is { } gap
+                    && !IsBefore(from, gap.From)
+                    && !IsBefore(gap.To, to)
+                    && gap.Since <= revision
+                    && gap.Checked >= Math.Min(gap.Unreported, revision)
+                    && gap.Keys?.Between(from, to, revision) is { } keys
+                )
+                {
+                    return keys;
+                }
+            }
+
+            return null;
+        }
     }
 
     private List<(Layer Layer, RowGap Gap)>? Overlapping(byte[] from, byte[] to, GapKind allowed)
@@ -156,11 +203,15 @@ internal sealed class RowGaps
         {
             while (changes.NextChange())
             {
-                if (changes.Kind is ChangeOperation.Insert or ChangeOperation.Update)
+                lock (_gate)
                 {
-                    lock (_gate)
+                    if (changes.Kind is ChangeOperation.Insert or ChangeOperation.Update)
                     {
                         gap.Fill(changes.StoredKey, changes.Revision);
+                    }
+                    else if (changes.Kind == ChangeOperation.Delete)
+                    {
+                        gap.Keys?.OnRemoved(changes.StoredKey, changes.Revision);
                     }
                 }
             }
@@ -186,13 +237,9 @@ internal sealed class RowGaps
 
         public long LastUse { get; set; }
 
-        public void Fill(ReadOnlySpan<byte> rowKey, long revision)
-        {
-            if (FirstEndingAfter(rowKey) is var at && at < _gaps.Count)
-            {
-                _gaps[at].Fill(rowKey, revision);
-            }
-        }
+        /// <summary>The gap that has a key, or else the next one.</summary>
+        public RowGap? FirstAt(ReadOnlySpan<byte> rowKey) =>
+            FirstEndingAfter(rowKey) is var at && at < _gaps.Count ? _gaps[at] : null;
 
         public void Add(RowGap found)
         {

@@ -43,6 +43,10 @@ internal static class StorageFailure
         HasPart(folder, failure.Message, "Invalid argument")
         || WithoutPath(folder, failure.Message).Contains("not supported", StringComparison.OrdinalIgnoreCase);
 
+    /// <summary>Whether an iterator has only stopped at the limit on skipped keys that its cursor has set.</summary>
+    public static bool IsTombstoneLimit(string folder, RocksException failure) =>
+        HasPart(folder, failure.Message, "Too many internal keys skipped");
+
     internal static StorageFault FaultOf(string folder, string message)
     {
         foreach (var (start, fault) in _causes)
