@@ -196,6 +196,60 @@ public sealed class UnitedDefinitionsTests
         Assert.Contains("was dropped", rejected.Text, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("", """{"type":"any","nullable":true}""")]
+    [InlineData("", Number)]
+    [InlineData(""","conflicts":"merge" """, """{"type":"number","default":0,"merge":"sum"}""")]
+    public async Task Drop_wins_over_an_addition_that_would_show_its_values(string rule, string added)
+    {
+        await using var eu = await StartStrictAsync("eu");
+        await using var us = await StartStrictAsync("us");
+        await ShareAsync($$"""{"sites":["eu","us"],"columns":[]{{rule}} }""", eu, us);
+        await SeparateAsync(eu, us);
+        await eu.WriteAsync("PUT", $"{Table}/columns/c", Number);
+        await eu.SetAsync("dropped", """{"c":1}""");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+        await us.WriteAsync("PUT", $"{Table}/columns/c", added);
+        await us.SetAsync("added", """{"c":2}""");
+
+        await LinkAsync(eu, us);
+
+        await us.SeesAsync("dropped", "{}");
+        await eu.SeesAsync("added", "{}");
+        Assert.Equal(409, (await us.SendAsync("PUT", $"{Table}/columns/c", added)).Status);
+
+        // Nothing is erased, so the owner can undo its drop.
+        await eu.WriteAsync(
+            "PUT",
+            Table,
+            $$"""{"sites":["eu","us"],"columns":[{"name":"c",{{added[1..]}}]{{rule}} }"""
+        );
+        await Task.WhenAll(eu.SeesAsync("added", """{"c":2}"""), us.SeesAsync("added", """{"c":2}"""));
+    }
+
+    [Fact]
+    public async Task Drop_also_hides_the_values_of_the_columns_earlier_type()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Two, eu, us);
+        await SeparateAsync(eu, us);
+        await EnsureAsync(eu, "c");
+        await eu.SetAsync("k", """{"c":"secret"}""");
+        await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+        await eu.WriteAsync(
+            "POST",
+            $"{Table}/ensure",
+            """{"columns":[{"name":"c","type":"number","nullable":true}]}"""
+        );
+        await eu.WriteAsync("DELETE", $"{Table}/columns/c");
+        await EnsureAsync(us, "c");
+
+        await LinkAsync(eu, us);
+
+        await us.SeesAsync("k", """{"n":0}""");
+    }
+
     [Fact]
     public async Task Only_the_owner_brings_a_dropped_column_back()
     {

@@ -3,13 +3,15 @@ using System.Globalization;
 using System.Text;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Features.Sites;
 
 // A column has three settings: whether it exists, its kind, and its default. Only adding or dropping the column writes
-// the first. So a drop wins over a concurrent change of the column, but not over another site's adding a column of that
-// name. A setting that has never been changed is not stored, and keeps the value of the definition's edition.
+// the first. So a drop wins over a concurrent change of the column. It also wins over another site's adding a column of
+// that name, unless that column can't show the dropped values. A setting that has never been changed is not stored, and
+// keeps the value of the definition's edition.
 internal sealed partial class DefinitionChanges
 {
     private const string Exists = "exists:";
@@ -19,7 +21,8 @@ internal sealed partial class DefinitionChanges
     private const string MaxRows = "maxRows";
     private const string MaxBytes = "maxBytes";
 
-    // The values of Exists. That of a dropped column is the column as it was.
+    // The values of Exists. That of a dropped column is the column as it was, with the type any if rows may also have
+    // hidden values of an earlier type.
     private const string New = "new";
     private const string Returned = "returned";
 
@@ -29,8 +32,10 @@ internal sealed partial class DefinitionChanges
     /// <summary>The dropped columns, as they last were.</summary>
     public IEnumerable<Column> Dropped =>
         from rivals in _changes
-        where rivals.Key.StartsWith(Exists, StringComparison.Ordinal) && !rivals.Any(one => IsPresent(one.Value))
-        select ColumnOf(rivals.First().Value);
+        where rivals.Key.StartsWith(Exists, StringComparison.Ordinal)
+        let name = rivals.Key[Exists.Length..]
+        where IsDropped(name)
+        select DroppedVersionsOf(name).First();
 
     /// <summary>Whether a column accepts and shows all values of an earlier one.</summary>
     public static bool Accepts(Column column, Column earlier) =>
@@ -79,6 +84,7 @@ internal sealed partial class DefinitionChanges
             select (Exists + column.Name, _changes.Contains(Exists + column.Name) ? Returned : New);
         var dropped = ColumnsOf(before)
             .Where(column => after.Find(column.Name) is null)
+            .Select(column => before.FindFormer(column.Name) is null ? column : column with { Type = ColumnKind.Any })
             .SelectMany(static column =>
                 new[] { (Exists + column.Name, TextOf(column)), (Kind + column.Name, ""), (Default + column.Name, "") }
             );
@@ -107,8 +113,7 @@ internal sealed partial class DefinitionChanges
         foreach (var name in names)
         {
             var current = table.Find(name);
-            var exists = ValuesOf(Exists + name) is [_, ..] states ? states.Exists(IsPresent) : current is not null;
-            if (!exists)
+            if (_changes.Contains(Exists + name) ? IsDropped(name) : current is null)
             {
                 continue;
             }
@@ -124,6 +129,18 @@ internal sealed partial class DefinitionChanges
         changed = changed with { Columns = columns.ToImmutable() };
         return null;
     }
+
+    /// <summary>A concurrent addition counts as made before the drop, if it would show the dropped values.</summary>
+    private bool IsDropped(string name) =>
+        !ValuesOf(Exists + name).Exists(IsPresent)
+        || (
+            from dropped in DroppedVersionsOf(name)
+            from added in VersionsOf(Kind + name, current: null)
+            select added.Shown & dropped.Shown & ~ValueKinds.Nulls
+        ).Any(static shown => shown != ValueKinds.None);
+
+    private IEnumerable<Column> DroppedVersionsOf(string name) =>
+        ValuesOf(Exists + name).Where(static state => !IsPresent(state)).Select(ColumnOf);
 
     private static bool IsPresent(string exists) => exists is New or Returned;
 
