@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
@@ -49,6 +50,11 @@ internal static class WebJson
 
     private static void KeepAllData(JsonTypeInfo type)
     {
+        if (type.Kind is JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary)
+        {
+            RejectLossyCollection(type.Type);
+        }
+
         // Any constructor may have made the stored row, such as the primary one of a struct, which a read skips.
         string?[] arguments =
         [
@@ -72,6 +78,31 @@ internal static class WebJson
         if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })
         {
             type.OnSerializing += value => RejectDerived(type, value.GetType());
+        }
+    }
+
+    private static void RejectLossyCollection(Type type)
+    {
+        for (var each = type; each is not null; each = each.BaseType)
+        {
+            var isOfLibrary = each.Namespace?.StartsWith("System.", StringComparison.Ordinal) == true;
+            if (isOfLibrary && each.Name.Contains("Stack", StringComparison.Ordinal))
+            {
+                throw new NotSupportedException($"A {type.Name} is read in the reverse order. Use a list.");
+            }
+
+            var own = each.GetProperties(BindingFlags.Instance | BindingFlags.Public | BindingFlags.DeclaredOnly)
+                .FirstOrDefault(static one =>
+                    one.SetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true
+                    && !one.IsDefined(typeof(JsonIgnoreAttribute))
+                );
+            if (!isOfLibrary && own is not null)
+            {
+                throw new NotSupportedException(
+                    $"{type.Name} is a collection, so only its elements are stored, and not its property {own.Name}. "
+                        + "Keep the elements in a property of a plain class, or mark that property [JsonIgnore]."
+                );
+            }
         }
     }
 

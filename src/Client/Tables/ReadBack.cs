@@ -92,6 +92,7 @@ internal static class ReadBack
         {
             (JsonObject fields, JsonObject found, JsonObject later) => fields
                 .Select(static field => field.Key)
+                .Union(found.Select(static field => field.Key))
                 .Where(name => !IsOnlyWritten(shape.Property(fields, name)))
                 .Select(name =>
                     FindLoss(fields[name], found[name], later[name], shape.Field(fields, name), $"{path}.{name}")

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftCluster.Client;
 using RaftCluster.Tests.Client.Examples;
 
@@ -160,7 +161,6 @@ public sealed class PlainTypeTests : AccountTests
         await StoreAsync("{'name':'a'}");
 
         await AssertRejectedAsync(new System.Collections.ObjectModel.ReadOnlyCollection<int>([1]));
-        await AssertRejectedAsync(new Stack<int>([1, 2]));
         await AssertRejectedAsync(Email.Of("a@example.com"));
 
         Assert.Equal("{'name':'a'}", await StoredAsync());
@@ -175,6 +175,33 @@ public sealed class PlainTypeTests : AccountTests
             Assert.Throws<NotSupportedException>(() => crates.PutOperation("1", crate));
             Assert.Throws<NotSupportedException>(() => crates.PatchOperation("1", p => p.Set(x => x.Content, content)));
         }
+    }
+
+    [Fact]
+    public async Task Null_that_an_attribute_omits_is_never_read_as_the_initializer()
+    {
+        await StoreAsync("{}");
+        var (crates, content) = (Client.Table<Crate<OmitsNull>>("t"), new OmitsNull { Note = null });
+
+        await Assert.ThrowsAsync<NotSupportedException>(() => crates.PutAsync("1", new(content), null, Cancellation));
+        await crates.PatchAsync("1", p => p.Set(x => x.Content, content), null, Cancellation);
+
+        Assert.Null((await crates.GetAsync("1", null, Cancellation)).Row!.Value.Content.Note);
+    }
+
+    [Fact]
+    public void Collection_that_a_row_would_change_is_rejected_before_any_read()
+    {
+        AssertRejected<Stack<int>>("reverse order");
+        AssertRejected<System.Collections.Immutable.ImmutableStack<int>>("reverse order");
+        AssertRejected<PageOfNumbers>("not its property Total");
+
+        void AssertRejected<T>(string reason) =>
+            Assert.Contains(
+                reason,
+                Assert.Throws<NotSupportedException>(() => Client.Table<Crate<T>>("t")).Message,
+                StringComparison.Ordinal
+            );
     }
 
     [Fact]
@@ -469,5 +496,16 @@ public sealed class PlainTypeTests : AccountTests
             Tags.Add(tag);
             return this;
         }
+    }
+
+    private sealed class PageOfNumbers : List<int>
+    {
+        public int Total { get; set; }
+    }
+
+    private sealed class OmitsNull
+    {
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+        public string? Note { get; set; } = "none";
     }
 }
