@@ -148,6 +148,14 @@ internal sealed record Call(HttpMethod Method, string Target)
             return CallKind.Write;
         }
     }
+
+    /// <summary>Marks a retry, so that no leaderless table or other cluster applies the write a second time.</summary>
+    internal Call ForRetry(Attempt failed, bool mayBeApplied) =>
+        this with
+        {
+            IsRepeat = mayBeApplied ? true : IsRepeat,
+            BoundTo = failed.BoundTo ?? BoundTo,
+        };
 }
 
 /// <summary>Classifies a call by whether it is safe to retry.</summary>

@@ -94,12 +94,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
         var started = options.Time.GetTimestamp();
         var failures = new Failures { MayBeScanning = call.MayScan };
         var pauses = 0;
-
-        // Only some writes can be items of a batch. A call with a ClientSession, or one that blocks its thread, is
-        // always sent on its own.
-        var isUnbatched = call.BatchItem is null || call.Tracker is not null || BlockingCalls.IsEnabled;
-        // A transfer that makes progress may continue past the default timeout, but normally not past an explicit one.
-        var mayOutlastTimeout = call.OutlastsTimeout || (call.Timeout ?? options.SpecifiedTimeout) is null;
+        var isBatched = MayBeBatched(call);
 
         // An earlier response has named a leader whose address is unknown. One call looks it up for all.
         if (call.PrefersLeader && _selector.TakeUnresolvedLeader(IsView))
@@ -117,41 +112,28 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
             {
                 // A backoff delay may overshoot. On a busy machine the timeout may even expire before the first
                 // attempt.
-                throw attempts == 1 ? TimedOutUntried(failures, endpoint) : failures.AsException();
+                throw failures.TimedOutBefore(endpoint);
             }
 
             // 1. Send one attempt, in a batch if possible.
             var limit = IdleLimit(call, endpoint, timeout, remaining);
-            var limits = AttemptSender.LimitsOf(call, limit, mayOutlastTimeout ? Timeouts.Endless : remaining);
-            var batched = isUnbatched ? null : await GetBatcher(call).TryAsync(call, endpoint, limit, cancellation);
-            // The batcher returns null if the node takes no batches, or has rejected this one. The write is then sent
-            // on its own from now on, unless an earlier batch may have applied it: see MustStayBatched.
-            if (batched is null && !failures.MayBeApplied)
+            var attempt = isBatched ? await GetBatcher(call).TryAsync(call, endpoint, limit, cancellation) : null;
+            if (attempt is null)
             {
-                isUnbatched = true;
+                // The batcher returns null if the node takes no batches, or has rejected this one. The write is then
+                // sent on its own from now on, unless an earlier batch may have applied it.
+                isBatched &= failures.MayBeApplied;
+                var limits = AttemptSender.LimitsOf(call, limit, TotalLimit(call, remaining));
+                attempt = isBatched
+                    ? MustStayBatched()
+                    : await Track(reader, _sender.SendAsync(call, endpoint, limits, cancellation));
             }
-
-            var attempt =
-                batched
-                ?? (
-                    isUnbatched
-                        ? await Track(reader, _sender.SendAsync(call, endpoint, limits, cancellation))
-                        : MustStayBatched()
-                );
 
             trace.Attempted(endpoint, attempt);
-            // 2. A restored cluster rejects older session tokens. Retry once, with the token that it offers or with
-            // none.
-            if (call.FollowsSession && TryResetSession(call.Session, attempt))
+            // 2. A restored cluster rejects older session tokens.
+            if (WithNewSession(call, attempt) is { } renewed)
             {
-                call = call with { Session = session.Token, FollowsSession = false };
-                continue;
-            }
-
-            if (call.MayDropSession && attempt is Attempt.Responded reply && SessionTracker.IsRejected(reply.Problem))
-            {
-                var restarted = (call.Tracker ?? session).Restart(call.Session, reply.Headers.Session);
-                call = call with { Session = restarted, MayDropSession = false };
+                call = renewed;
                 continue;
             }
 
@@ -164,35 +146,20 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
 
             // 4. Record the failure, switch to another node, and back off.
             failures.Record(endpoint, attempt, RetryPolicy.MayHaveApplied(call.Kind, attempt));
-            // Mark the later attempts as retries, so that a table without a leader does not apply the write twice.
-            call = failures.MayBeApplied && call.IsRepeat != true ? call with { IsRepeat = true } : call;
-            call = attempt.BoundTo is { } cluster ? call with { BoundTo = cluster } : call;
-            if (attempt is Attempt.Lost { HasOldToken: true })
+            call = call.ForRetry(attempt, failures.MayBeApplied);
+            var step = RetryPolicy.StepAfter(attempt, attempts % _selector.Endpoints.Length == 0);
+            if (step is RetryStep.Resend)
             {
-                // The client itself has ended a wait for a lock, to send it with a renewed access token. There is no
-                // pause, because a node keeps a waiter's position for only a second after its request has ended.
                 continue;
             }
 
-            // A node that limits the caller's rate is healthy, so the client stays with it.
-            if (!RetryPolicy.IsRateLimited(attempt))
+            if (step is RetryStep.SwitchNode or RetryStep.SwitchNodeAndPause)
             {
-                _selector.Avoid(endpoint);
-                if (attempt is Attempt.Responded { Problem.Code: "too-few-copies" } lacking)
-                {
-                    _selector.Bypass(lacking);
-                }
-
-                Learn(call, attempt);
+                Leave(endpoint, call, attempt);
             }
 
-            remaining = timeout - options.Time.GetElapsedTime(started);
-            // Another node may be healthy, so back off only after a response, or after every endpoint has failed.
-            var pause =
-                attempt is Attempt.Responded || attempts % _selector.Endpoints.Length == 0
-                    ? Pause(pauses++, attempt)
-                    : TimeSpan.Zero;
-            if (pause >= remaining)
+            var pause = step is RetryStep.SwitchNode ? TimeSpan.Zero : Pause(pauses++, attempt);
+            if (pause >= timeout - options.Time.GetElapsedTime(started))
             {
                 throw failures.AsException();
             }
@@ -203,6 +170,42 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
                 await BlockingCalls.DelayAsync(pause, options.Time, cancellation);
             }
         }
+    }
+
+    /// <summary>A call with a <see cref="ClientSession"/>, or one that blocks its thread, is sent on its own.</summary>
+    private static bool MayBeBatched(Call call) =>
+        call is { BatchItem: not null, Tracker: null } && !BlockingCalls.IsEnabled;
+
+    /// <summary>A transfer that makes progress may outlast the default timeout, but not an explicit one.</summary>
+    private TimeSpan TotalLimit(Call call, TimeSpan remaining) =>
+        call.OutlastsTimeout || (call.Timeout ?? options.SpecifiedTimeout) is null ? Timeouts.Endless : remaining;
+
+    /// <summary>The one retry after a node has rejected the session token; null if there is none.</summary>
+    private Call? WithNewSession(Call call, Attempt attempt)
+    {
+        if (call.FollowsSession && TryResetSession(call.Session, attempt))
+        {
+            return call with { Session = session.Token, FollowsSession = false };
+        }
+
+        return call.MayDropSession && attempt is Attempt.Responded reply && SessionTracker.IsRejected(reply.Problem)
+            ? call with
+            {
+                Session = (call.Tracker ?? session).Restart(call.Session, reply.Headers.Session),
+                MayDropSession = false,
+            }
+            : null;
+    }
+
+    private void Leave(Uri endpoint, Call call, Attempt attempt)
+    {
+        _selector.Avoid(endpoint);
+        if (attempt is Attempt.Responded { Problem.Code: "too-few-copies" } lacking)
+        {
+            _selector.Bypass(lacking);
+        }
+
+        Learn(call, attempt);
     }
 
     /// <summary>The node that <see cref="RaftClusterOptions.ReadFrom"/> asks for; null if there is none.</summary>
@@ -258,14 +261,6 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
         return verdict is Verdict.Done
             ? Accept(call, response with { Attempts = attempts }, endpoint)
             : throw Failed(call, response, endpoint);
-    }
-
-    /// <summary>The exception for a call whose timeout expired before its first attempt.</summary>
-    private static RaftClusterException TimedOutUntried(Failures failures, Uri endpoint)
-    {
-        var notSent = new Attempt.NotSent("no time was left to try it", new TimeoutException());
-        failures.Record(endpoint, notSent, mayBeApplied: false);
-        return failures.AsException();
     }
 
     /// <summary>

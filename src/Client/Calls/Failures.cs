@@ -37,6 +37,17 @@ internal sealed class Failures
     /// </summary>
     internal RaftClusterException AsException() => Applied ?? (MayBeApplied ? Unknown() : Unavailable());
 
+    /// <summary>Returns the exception for a call whose timeout expired before it could try an endpoint.</summary>
+    internal RaftClusterException TimedOutBefore(Uri endpoint)
+    {
+        if (_last.Count == 0)
+        {
+            Record(endpoint, new Attempt.NotSent("no time was left to try it", new TimeoutException()), false);
+        }
+
+        return AsException();
+    }
+
     private OutcomeUnknownException Unknown()
     {
         // Prefer a node's own report of the unknown outcome, if the last attempt has one.

@@ -17,6 +17,15 @@ internal enum Verdict
     Unknown,
 }
 
+/// <summary>What a call does between a failed attempt and its retry.</summary>
+internal enum RetryStep
+{
+    Resend,
+    Pause,
+    SwitchNode,
+    SwitchNodeAndPause,
+}
+
 /// <summary>
 /// Decides from an attempt's result whether to return, retry or fail. It does no I/O; <see cref="Dispatcher"/> acts on
 /// the decision.
@@ -72,6 +81,18 @@ internal static class RetryPolicy
                 var verdict => verdict,
             },
             _ => throw new ArgumentOutOfRangeException(nameof(attempt), attempt, null),
+        };
+
+    internal static RetryStep StepAfter(Attempt attempt, bool hasTriedEveryEndpoint) =>
+        attempt switch
+        {
+            // The client itself has ended a wait for a lock, to send it with a renewed access token. A node keeps a
+            // waiter's position for only a second after its request has ended.
+            Attempt.Lost { HasOldToken: true } => RetryStep.Resend,
+            _ when IsRateLimited(attempt) => RetryStep.Pause,
+            Attempt.Responded => RetryStep.SwitchNodeAndPause,
+            // Without a response, another node may well be healthy.
+            _ => hasTriedEveryEndpoint ? RetryStep.SwitchNodeAndPause : RetryStep.SwitchNode,
         };
 
     /// <summary>Whether the failure is caused by the cluster's state rather than by the request.</summary>

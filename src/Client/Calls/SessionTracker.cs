@@ -152,51 +152,48 @@ internal sealed class SessionTracker
             return;
         }
 
-        // A node at revision 0 may not have the marker yet, so a different marker from it proves nothing, unless it
-        // has rejected the token.
-        var length = rejects || revision > 0 ? MarkedHistoryLength : HistoryLength;
-
         // Try again whenever a concurrent response has replaced the token first.
-        while (true)
+        var seen = new Observation(token, revision, advances, rejects, showsData);
+        TokenState? held;
+        TokenState next;
+        do
         {
-            var current = _current;
-            var isKnown = current?.Token == token && (current.Revision is not null || !advances);
-            var next = isKnown ? current : After(current);
-            if (
-                ReferenceEquals(next, current)
-                || ReferenceEquals(Interlocked.CompareExchange(ref _current, next, current), current)
-            )
-            {
-                return;
-            }
-        }
-
-        TokenState After(TokenState? held)
-        {
-            if (held is null || Supersedes(held))
-            {
-                return new(!rejects && SpansSites(token, held?.Token) ? Merge(token, held.Token) : token, revision);
-            }
-
-            // A response that is older at this site may still be newer at a row's home.
-            return showsData && SpansSites(held.Token, token)
-                ? held with
-                {
-                    Token = WithOtherSites(held.Token, token),
-                }
-                : held;
-        }
-
-        // A token of another history or site always wins, because their revisions can't be compared. A token that was
-        // set by the caller yields only if the session loses nothing by that.
-        bool Supersedes(TokenState held) =>
-            held.Revision is { } heldRevision
-                ? revision >= heldRevision
-                    || IsOtherHistory(token, held.Token, length)
-                    || AreOfTwoSites(token, held.Token)
-                : (advances && !IsBefore(token, held.Token))
-                    || (showsData && (IsBefore(held.Token, token) || AreOfTwoSites(token, held.Token)));
+            held = _current;
+            next = After(held, seen);
+        } while (
+            !ReferenceEquals(next, held)
+            && !ReferenceEquals(Interlocked.CompareExchange(ref _current, next, held), held)
+        );
     }
+
+    private static TokenState After(TokenState? held, Observation seen) =>
+        held switch
+        {
+            null => new(seen.Token, seen.Revision),
+            _ when held.Token == seen.Token && (held.Revision is not null || !seen.Advances) => held,
+            _ when Supersedes(seen, held) => new(
+                !seen.Rejects && SpansSites(seen.Token, held.Token) ? Merge(seen.Token, held.Token) : seen.Token,
+                seen.Revision
+            ),
+            // A response that is older at this site may still be newer at a row's home.
+            _ when seen.ShowsData && SpansSites(held.Token, seen.Token) => new(
+                WithOtherSites(held.Token, seen.Token),
+                held.Revision
+            ),
+            _ => held,
+        };
+
+    /// <summary>
+    /// A token of another history or site always wins, because their revisions can't be compared. A token that was set
+    /// by the caller yields only if the session loses nothing by that.
+    /// </summary>
+    private static bool Supersedes(Observation seen, TokenState held) =>
+        held.Revision is { } heldRevision
+            ? seen.Revision >= heldRevision
+                || IsOtherHistory(seen.Token, held.Token, seen.HasMarker ? MarkedHistoryLength : HistoryLength)
+                || AreOfTwoSites(seen.Token, held.Token)
+            : (seen.Advances && !IsBefore(seen.Token, held.Token))
+                || (seen.ShowsData && (IsBefore(held.Token, seen.Token) || AreOfTwoSites(seen.Token, held.Token)));
 
     /// <summary>
     /// Whether a token names an earlier revision of the same history than the held one. That happens with a table
@@ -226,4 +223,16 @@ internal sealed class SessionTracker
         Math.Min(one.Length, other.Length) > HistoryLength && string.CompareOrdinal(one, 0, other, 0, length) != 0;
 
     private sealed record TokenState(string Token, long? Revision);
+
+    private readonly record struct Observation(
+        string Token,
+        long? Revision,
+        bool Advances,
+        bool Rejects,
+        bool ShowsData
+    )
+    {
+        /// <summary>A node at revision 0 may not have the marker yet, unless it has rejected a token.</summary>
+        internal bool HasMarker => Rejects || Revision > 0;
+    }
 }

@@ -31,6 +31,20 @@ public sealed class RestoredClusterTests : IDisposable
     }
 
     [Fact]
+    public async Task Read_without_time_for_its_new_session_times_out()
+    {
+        using var client = Refuses(Writes(_script, _old, 70), takes: TimeSpan.FromSeconds(5)).Client(_time);
+        _ = await client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation);
+        var read = new ReadOptions { Consistency = Consistency.Session, Patience = TimeSpan.FromSeconds(5) };
+
+        var failure = await Assert.ThrowsAsync<ClusterUnavailableException>(() =>
+            client.GetAsync("a", read, Cancellation)
+        );
+
+        Assert.Contains("no time was left", failure.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Write_at_a_lower_revision_begins_the_new_session()
     {
         using var client = Writes(Writes(_script, _old, 70), _new, 5).Client(_time);
@@ -96,15 +110,17 @@ public sealed class RestoredClusterTests : IDisposable
             ("Raft-Revision", $"{revision}")
         );
 
-    private static Script Refuses(Script script) =>
+    private Script Refuses(Script script, TimeSpan takes = default) =>
         script.Then(_ =>
-            Task.FromResult(
+        {
+            _time.Advance(takes);
+            return Task.FromResult(
                 Script.Response(
                     400,
                     """{"title":"t","status":400,"code":"malformed","outcome":"not-applied","field":"Raft-Session"}""",
                     "application/problem+json",
                     [("Raft-Session", _new), ("Raft-Revision", "5")]
                 )
-            )
-        );
+            );
+        });
 }
