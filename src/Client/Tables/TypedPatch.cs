@@ -23,19 +23,10 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
         var before = baseline is null ? stored : AsTyped(stored);
         var (held, after) = (TypedJson.Changed(read.Value, type, before), TypedJson.Changed(changed, type, before));
         _ = ReadBack.Checked(after, changed, ofTable);
-        var names = stored.Select(static column => column.Key).ToHashSet(StringComparer.OrdinalIgnoreCase);
         if (isInPlace)
         {
-            var mayOverwrite = options.Idempotency.IsGiven;
-
-            // The caller may have assigned a missing column its default, which leaves no trace in the object.
-            foreach (var (name, _) in after.Where(column => column.Value is not null && !names.Contains(column.Key)))
-            {
-                mayOverwrite |= before[name] is not null && !options.When.NamesRevision;
-                _ = before.Remove(name);
-            }
-
-            if (mayOverwrite)
+            var hadDefaults = AssumeAssigned(before, stored, after);
+            if (options.Idempotency.IsGiven || (hadDefaults && !options.When.NamesRevision))
             {
                 rows.Telemetry?.WarnOfPatchInPlace(rows.Name, typeof(T));
             }
@@ -43,39 +34,26 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
         else if (baseline is not null)
         {
             KeepGenerated(before, AsTyped(stored), held);
-
-            // A coarse clock gives two readings in a row the same value. So a missing column that any initializer
-            // fills counts as changed only if the copy differs from the held object.
-            foreach (var (name, value) in before.Where(column => !names.Contains(column.Key)).ToList())
-            {
-                if (value is JsonValue && value.ToJsonString() is not ("0" or "false" or "\"\""))
-                {
-                    before[name] = held[name]?.DeepClone();
-                }
-            }
+            KeepInitialized(before, stored, held);
         }
 
         var wanted = Overlay(stored, before, after, WarnOfLoss);
 
         // A caller's idempotency key stands for one request. The difference would not be the same for a job that reads
         // the row again and assigns the same values, and neither would a compare-and-swap.
-        var sendsAll = isInPlace && options.Idempotency.IsGiven;
-        var patch = sendsAll ? MergePatch.Full(changed, type) : MergePatch.Between(stored, wanted);
-        var required = await FindRemovedAsync(patch, sendsAll ? patch : wanted, options, cancellation);
-        var result =
-            required is not null
-            || (
-                !options.Idempotency.IsGiven
-                && (LosesNull(patch, wanted) || AddsDiscriminator(stored, wanted, new(type)))
-            )
-                ? await ReplaceAsync(
-                    read.Key,
-                    row => Overlay(row, before, after, WarnOfLoss),
-                    required,
-                    options,
-                    cancellation
-                )
-                : null;
+        var full = isInPlace && options.Idempotency.IsGiven ? MergePatch.Full(changed, type) : null;
+        var patch = full ?? MergePatch.Between(stored, wanted);
+        var required = await FindRemovedAsync(patch, full ?? wanted, options, cancellation);
+        var isPatchEnough = required is null && (options.Idempotency.IsGiven || IsExact(patch, stored, wanted));
+        var result = isPatchEnough
+            ? null
+            : await ReplaceAsync(
+                read.Key,
+                row => Overlay(row, before, after, WarnOfLoss),
+                required,
+                options,
+                cancellation
+            );
         result ??= await rows.PatchAsync(read.Key, MergePatch.Bytes(patch), options, cancellation);
         if (baseline is not null && result is PutResult.Written or PutResult.Accepted)
         {
@@ -95,6 +73,41 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
                     .Where(column => JsonNode.DeepEquals(held[column.Key], after[column.Key]))
                     .Select(static column => KeyValuePair.Create(column.Key, column.Value?.DeepClone()))
             );
+    }
+
+    private static HashSet<string> NamesOf(JsonObject row) =>
+        row.Select(static column => column.Key).ToHashSet(StringComparer.OrdinalIgnoreCase);
+
+    /// <summary>
+    /// The caller may have assigned a missing column its default, which leaves no trace in the object. So each such
+    /// column counts as changed. Returns whether any had a default.
+    /// </summary>
+    private static bool AssumeAssigned(JsonObject before, JsonObject stored, JsonObject after)
+    {
+        var (names, hadDefaults) = (NamesOf(stored), false);
+        foreach (var (name, _) in after.Where(column => column.Value is not null && !names.Contains(column.Key)))
+        {
+            hadDefaults |= before[name] is not null;
+            _ = before.Remove(name);
+        }
+
+        return hadDefaults;
+    }
+
+    /// <summary>
+    /// A coarse clock gives two readings in a row the same value. So a missing column that any initializer fills counts
+    /// as changed only if the copy differs from the held object.
+    /// </summary>
+    private static void KeepInitialized(JsonObject before, JsonObject stored, JsonObject held)
+    {
+        var names = NamesOf(stored);
+        foreach (var (name, value) in before.Where(column => !names.Contains(column.Key)).ToList())
+        {
+            if (value is JsonValue && value.ToJsonString() is not ("0" or "false" or "\"\""))
+            {
+                before[name] = held[name]?.DeepClone();
+            }
+        }
     }
 
     /// <summary>The required properties that a patch sets to null, each with the object that has it.</summary>
@@ -182,6 +195,10 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
     private void WarnOfLoss(string _) => rows.Telemetry?.WarnOfErasedFields(rows.Name, typeof(T));
 
     private JsonObject AsTyped(JsonObject row) => MergePatch.Object(TypedJson.Read(MergePatch.Bytes(row), type)!, type);
+
+    /// <summary>Whether the patched row reads as the wanted one.</summary>
+    private bool IsExact(JsonObject patch, JsonObject stored, JsonObject wanted) =>
+        !LosesNull(patch, wanted) && !AddsDiscriminator(stored, wanted, new(type));
 
     /// <summary>
     /// A merge patch can't store a null inside a column. That matters if the type reads a missing member as something
