@@ -337,6 +337,17 @@ public sealed class CsvTests : IAsyncLifetime
         Assert.Equal($"1|{text}={text}", await CellsAsync());
     }
 
+    [Theory]
+    [InlineData("sep=;\n_key;key;n\n1;a;x\n2;a;y", "")]
+    [InlineData("Towns\n\n_key,key,n\n1,a,x\n2,a,y", "")]
+    [InlineData("Sorted by,key\n_key,key,n\n1,a,x\n2,a,y", "--header-line 2")]
+    public async Task Export_below_a_title_keeps_its_keys(string text, string options)
+    {
+        await RunAsync($"import {FileOf(text)} --table t --create {options}");
+
+        Assert.Equal("1|key=a|n=x 2|key=a|n=y", await CellsAsync());
+    }
+
     [Fact]
     public async Task Generated_keys_overwrite_no_earlier_import()
     {

@@ -23,10 +23,20 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
 
     private readonly bool _mayBeOwnExport = header.Headings.Any(static heading => heading.TrimStart('_') == "key");
 
+    /// <summary>What a cell is to the import. A surplus cell lies beyond the header's last one.</summary>
+    private enum Role
+    {
+        Value,
+        Skipped,
+        RowNumber,
+        Unnamed,
+        Surplus,
+    }
+
     internal CsvHeader Header => header;
 
     /// <summary>Reads UTF-8 up to its header.</summary>
-    /// <inheritdoc cref="CsvHeader.Find"/>
+    /// <inheritdoc cref="CsvHeaderSearch.Find"/>
     internal static async Task<CsvFile> OpenAsync(
         Stream text,
         string[]? columns,
@@ -48,7 +58,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
         try
         {
             // The stream may be a pipe, so put the bytes that were read, from the header on, back in front of it.
-            var header = CsvHeader.Find(start, columns, options, warnings);
+            var header = CsvHeaderSearch.Find(start, columns, options, warnings);
             return new CsvFile(new PrefixedStream(start.AsMemory(header.Offset), text), header, options, warnings);
         }
         catch (InvalidDataException noHeader) when (start.AsSpan().TrimStart("[ \t\r\n"u8).StartsWith("{"u8))
@@ -123,46 +133,26 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
         for (var at = 0; at < row.ColCount; at++)
         {
             var isUtf8 = CsvText.TryDecode(header.IsPadded ? row[at].Span.Trim(' ') : row[at].Span, out var raw);
-            var text =
-                options.Escapes is CsvEscapes.Backslash
-                    ? CsvCell.Unescape(raw)
-                        ?? throw new FormatException(
-                            $"{Show(raw)} has a backslash escape that is not valid in PostgreSQL's text format"
-                        )
-                    : CsvCell.Unquote(raw, header.Separator) ?? throw new FormatException(StrayQuote);
-            var isKey = header.Keys.Contains(at);
-            if (!isKey && header.Skipped.Contains(at))
-            {
-                continue;
-            }
+            var text = TextOf(raw);
+            var role = RoleOf(at, text);
 
-            if (!isUtf8)
+            // In a row with too many cells, an unpaired quote was probably meant to enclose a separator.
+            var hasStrayQuote = row.ColCount > cells.Length && row[at].Span.Count(CsvText.HiddenQuote) % 2 == 1;
+            if (Validate(at, text, role, isUtf8, hasStrayQuote) is { } invalid)
             {
-                error ??= $"it {NotUtf8}";
+                error ??= invalid;
             }
-            else if (row.ColCount > cells.Length && row[at].Span.Count(CsvText.HiddenQuote) % 2 == 1)
-            {
-                // The quote was probably meant to enclose a separator.
-                error ??= StrayQuote;
-            }
-            else if (isKey || (at < cells.Length && headings[at].Length > 0))
+            else if (role is Role.Value)
             {
                 (cells[at], isQuoted[at]) = (IsNull(raw, line) ? null : Unguard(text, line), raw.StartsWith('"'));
             }
-            else if (at == 0 && text.Length > 0 && text.All(char.IsAsciiDigit))
+            else if (role is Role.RowNumber)
             {
-                // pandas and R number their rows so.
                 warnings.Add(
                     line,
                     text,
                     "The first column has no heading, and is left out: --key '#1' makes it the key."
                 );
-            }
-            else if (!string.IsNullOrWhiteSpace(text))
-            {
-                error ??=
-                    $"its cell {at + 1}, {Show(text)}, has no heading"
-                    + (at < cells.Length ? $": --skip-column '#{at + 1}' leaves it out" : "");
             }
         }
 
@@ -178,6 +168,36 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
 
         return new CsvRecord(line, cells, isQuoted, error);
     }
+
+    private string TextOf(string raw) =>
+        options.Escapes is CsvEscapes.Backslash
+            ? CsvCell.Unescape(raw)
+                ?? throw new FormatException(
+                    $"{Show(raw)} has a backslash escape that is not valid in PostgreSQL's text format"
+                )
+            : CsvCell.Unquote(raw, header.Separator) ?? throw new FormatException(StrayQuote);
+
+    // pandas and R number their rows in a first column without a heading.
+    private Role RoleOf(int at, string text) =>
+        header.Keys.Contains(at) ? Role.Value
+        : header.Skipped.Contains(at) ? Role.Skipped
+        : at >= header.Headings.Length ? Role.Surplus
+        : header.Headings[at].Length > 0 ? Role.Value
+        : at == 0 && text.Length > 0 && text.All(char.IsAsciiDigit) ? Role.RowNumber
+        : Role.Unnamed;
+
+    /// <summary>Returns why a cell makes its row unreadable, or null.</summary>
+    private static string? Validate(int at, string text, Role role, bool isUtf8, bool hasStrayQuote) =>
+        role switch
+        {
+            Role.Skipped => null,
+            _ when !isUtf8 => $"it {NotUtf8}",
+            _ when hasStrayQuote => StrayQuote,
+            Role.Value or Role.RowNumber => null,
+            _ when string.IsNullOrWhiteSpace(text) => null,
+            Role.Unnamed => $"its cell {at + 1}, {Show(text)}, has no heading: --skip-column '#{at + 1}' leaves it out",
+            _ => $"its cell {at + 1}, {Show(text)}, has no heading",
+        };
 
     private bool IsNull(string raw, long line)
     {
