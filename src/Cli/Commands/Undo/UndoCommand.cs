@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Globalization;
 using RaftCluster.Client;
 using RaftCluster.Shared;
@@ -13,9 +14,6 @@ internal static class UndoCommand
     private const string ToTime = "--to-time";
     private const string ToRevision = "--to-revision";
     private const string History = "--history";
-
-    /// <summary>How far the cluster's clock may be ahead of this one. A wrong time zone is further off.</summary>
-    private static readonly TimeSpan _clockTolerance = TimeSpan.FromMinutes(1);
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
@@ -110,18 +108,9 @@ internal static class UndoCommand
                 result.AddError("Specify the rows with --table, --prefix or both.");
             }
 
-            var (time, revision) = (result.GetResult(ToTime), result.GetResult(ToRevision));
-            if ((time is null) == (revision is null))
+            if (ValidateStart(result.GetResult(ToTime), result.GetResult(ToRevision)) is { } error)
             {
-                result.AddError($"Specify one of {ToTime} and {ToRevision}: the last moment before the mistake.");
-            }
-            else if (time?.Tokens is [var moment] && !Measures.TryReadMoment(moment.Value, out _))
-            {
-                result.AddError($"{ToTime} takes {Measures.MomentForm}.");
-            }
-            else if (revision?.Tokens is [var number] && ReadRevision(number.Value) is null)
-            {
-                result.AddError($"{ToRevision} must be a revision of 1 or more.");
+                result.AddError(error);
             }
         });
         command.SetAction(
@@ -145,132 +134,130 @@ internal static class UndoCommand
                 WithLeased: parsed.GetValue(leased),
                 SkipsRejected: false
             );
-            string[] only = [.. (parsed.GetValue(columns) ?? []).Distinct()];
-            if (only is not [] && !plan.HasColumns)
+            var arguments = archiveOptions
+                .ToArguments(parsed)
+                .Where(word => NameOf(word) is not (ToTime or ToRevision))
+                .ToArray();
+            var directory = parsed.GetValue(scratch);
+            var request = new UndoRequest(
+                plan,
+                StartOf(parsed),
+                new(parsed.GetValue(untilRevision), parsed.GetValue(untilTime))
+            )
             {
-                return context.Fail(ExitCodes.Usage, "usage", "--column needs --table, because kv has no columns");
-            }
-
-            var run = new UndoRun(context, live, plan, writes: parsed.GetValue(yes), parsed.GetValue(indexes), only)
-            {
+                Only = [.. (parsed.GetValue(columns) ?? []).Distinct()],
+                Writes = parsed.GetValue(yes),
+                WithIndexes = parsed.GetValue(indexes),
                 KeepsWritten = parsed.GetValue(keepWritten),
                 // A repeated undo would take the write of a placeholder for a client's, and keep that row.
                 ForbidsPlaceholders = parsed.GetValue(noPlaceholders) || parsed.GetValue(keepWritten),
+                Archive = parsed.GetValue(archive),
+                ArchiveOptions = [.. arguments.Select(NameOf), .. (string[])(directory is null ? [] : [scratch.Name])],
             };
-            DateTimeOffset? time = Measures.TryReadMoment(parsed.GetValue<string?>(ToTime) ?? "", out var at)
-                ? at
-                : null;
-            var revision = ReadRevision(parsed.GetValue<string?>(ToRevision));
-            var now = terminal.Time.GetUtcNow();
-            var (endRevision, endTime) = (parsed.GetValue(untilRevision), parsed.GetValue(untilTime));
-            RequireOrder(endTime < time || endRevision < revision);
-            if (run.KeepsWritten && (!plan.KeepsExisting || (endRevision is null && endTime is null)))
+            if (request.Validate(terminal.Time.GetUtcNow()) is var (message, hint))
             {
-                var message = "--keep-written needs --until-revision or --until-time, and excludes --overwrite";
-                return context.Fail(ExitCodes.Usage, "usage", message);
+                return context.Fail(ExitCodes.Usage, "usage", message, hint);
             }
 
-            if ((endTime ?? time) > now + _clockTolerance)
-            {
-                var name = endTime is null ? ToTime : untilTime.Name;
-                var message = $"{name} is in the future: it is {endTime ?? time:u}, and now is {now:u}";
-                return context.Fail(ExitCodes.Usage, "usage", message, "Check its time zone.");
-            }
-
-            if (parsed.GetValue(archive) is not { } location)
-            {
-                // Without --archive, the rows come from the cluster's history, and any option for archives is a
-                // mistake.
-                var unused = archiveOptions
-                    .ToArguments(parsed)
-                    .Select(word => word.Split('=')[0])
-                    .FirstOrDefault(name => name is not (ToTime or ToRevision));
-                unused ??= parsed.GetValue(scratch) is null ? null : scratch.Name;
-                return unused is null
-                    ? await FromHistoryAsync(context, live, run, time, revision, until)
-                    : context.Fail(ExitCodes.Usage, "usage", $"{unused} needs {archive.Name}");
-            }
-
-            string[] Without(params string[] names) =>
-                [
-                    ArchiveOptions.ToArgument(location),
-                    .. archiveOptions.ToArguments(parsed).Where(word => !names.Contains(word.Split('=')[0])),
-                ];
-
-            Task<int> RestoreAsync(long? toRevision, DateTimeOffset? toTime, Func<UndoSource, Task<int>> read) =>
-                ScratchNode.RunAsync(
+            return request.Archive is { } location
+                ? await FromArchiveAsync(
                     context,
-                    parsed.GetValue(scratch),
-                    [
-                        .. Without(ToTime, ToRevision),
-                        toTime is null ? $"{ToRevision}={toRevision}" : $"{ToTime}={toTime:O}",
-                    ],
-                    run.Table,
-                    async (restored, at) => await read(await run.OpenAsync(restored) with { RestoredTo = at })
-                );
-
-            if (endRevision is not null || endTime is not null)
-            {
-                // Both moments must be exact: from an earlier backup on, good writes would count as the mistake.
-                return await RestoreAsync(
-                    revision,
-                    time,
-                    before =>
-                        RestoreAsync(endRevision, endTime, after => BetweenArchivesAsync(context, run, before, after))
-                );
-            }
-
-            var reached = time is { } wanted
-                ? await ScratchNode.LastMomentAsync(
-                    context,
-                    Without(ToTime, History, "--identity"),
-                    parsed.GetValue<string?>(History),
-                    wanted
+                    live,
+                    request,
+                    [ArchiveOptions.ToArgument(location), .. arguments],
+                    directory
                 )
-                : time;
-            var note =
-                reached < time
-                    ? $"the archive does not cover the requested time, so the rows are read as of {reached:u}"
-                    : null;
-            return await RestoreAsync(revision, reached, before => run.RunAsync(before, after: null, note));
+                : await FromHistoryAsync(context, live, request, until);
         }
     }
 
-    private static async Task<int> BetweenArchivesAsync(
+    private static string? ValidateStart(SymbolResult? time, SymbolResult? revision) =>
+        (time?.Tokens, revision?.Tokens) switch
+        {
+            (null, null) or (not null, not null) =>
+                $"Specify one of {ToTime} and {ToRevision}: the last moment before the mistake.",
+            ([var moment], _) when !Measures.TryReadMoment(moment.Value, out _) =>
+                $"{ToTime} takes {Measures.MomentForm}.",
+            (_, [var number]) when ReadRevision(number.Value) is null =>
+                $"{ToRevision} must be a revision of 1 or more.",
+            _ => null,
+        };
+
+    private static UndoMoment StartOf(ParseResult parsed) =>
+        new(
+            ReadRevision(parsed.GetValue<string?>(ToRevision)),
+            Measures.TryReadMoment(parsed.GetValue<string?>(ToTime) ?? "", out var time) ? time : null
+        );
+
+    private static string NameOf(string argument) => argument.Split('=')[0];
+
+    private static async Task<int> FromArchiveAsync(
         CommandContext context,
-        UndoRun run,
-        UndoSource before,
-        UndoSource after
+        RaftClusterClient live,
+        UndoRequest request,
+        string[] arguments,
+        string? scratch
     )
     {
-        var first = await before.GetRevisionAsync(context.Cancellation);
-        RequireOrder(await after.GetRevisionAsync(context.Cancellation) < first);
-        return await run.RunAsync(before, after);
+        var (run, start) = (new UndoRun(context, live, request), request.Start);
+        if (request.End.IsGiven)
+        {
+            // Both moments must be exact: from an earlier backup on, good writes would count as the mistake.
+            return await RestoreAsync(start, before => RestoreAsync(request.End, after => BetweenAsync(before, after)));
+        }
+
+        var reached = start.Time is { } wanted
+            ? await ScratchNode.LastMomentAsync(
+                context,
+                [.. arguments.Where(word => NameOf(word) is not (History or "--identity"))],
+                context.Parsed.GetValue<string?>(History),
+                wanted
+            )
+            : start.Time;
+        var note =
+            reached < start.Time
+                ? $"the archive does not cover the requested time, so the rows are read as of {reached:u}"
+                : null;
+        return await RestoreAsync(start with { Time = reached }, before => run.RunAsync(before, after: null, note));
+
+        Task<int> RestoreAsync(UndoMoment to, Func<UndoSource, Task<int>> read) =>
+            ScratchNode.RunAsync(
+                context,
+                scratch,
+                [.. arguments, to.Time is null ? $"{ToRevision}={to.Revision}" : $"{ToTime}={to.Time:O}"],
+                run.Table,
+                async (restored, at) => await read(await run.OpenAsync(restored) with { RestoredTo = at })
+            );
+
+        async Task<int> BetweenAsync(UndoSource before, UndoSource after)
+        {
+            var first = await before.GetRevisionAsync(context.Cancellation);
+            RequireOrder(await after.GetRevisionAsync(context.Cancellation) < first);
+            return await run.RunAsync(before, after);
+        }
     }
 
     private static void RequireOrder(bool isReversed)
     {
         if (isReversed)
         {
-            throw new ArgumentException(
-                "The range to undo ends before it begins: --until-time or --until-revision must be later than "
-                    + "--to-time or --to-revision."
-            );
+            throw new ArgumentException(UndoRequest.Reversed);
         }
     }
 
     private static async Task<int> FromHistoryAsync(
         CommandContext context,
         RaftClusterClient live,
-        UndoRun run,
-        DateTimeOffset? time,
-        long? revision,
+        UndoRequest request,
         MomentOptionsOf until
     )
     {
         try
         {
-            revision ??= await live.Tables.GetRevisionAtAsync(time!.Value, context.Cancellation);
+            var run = new UndoRun(context, live, request);
+            var revision =
+                request.Start.Revision
+                ?? await live.Tables.GetRevisionAtAsync(request.Start.Time!.Value, context.Cancellation);
             var end = await until.RevisionAsync(context, live);
             RequireOrder(end < revision);
             return await run.RunAsync(

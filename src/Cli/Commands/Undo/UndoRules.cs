@@ -100,33 +100,37 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
     /// <summary>Reverts the difference between the rows before and after a mistake, as a three-way merge.</summary>
     private UndoStep? Revert(Row? before, Row? after, Row? now)
     {
-        if (before is null)
-        {
-            return now is null ? null
-                : after is null ? Restore(before, now)
-                : RevertInsert(after, now);
-        }
-
-        if (before.Lease is not null && after?.Lease is { } lease && lease != before.Lease && lease == now?.Lease)
+        if (before?.Lease is { } old && after?.Lease is { } lease && lease != old && lease == now?.Lease)
         {
             report.OtherExpiries++;
         }
 
-        // A row that was not written can still show another default.
-        if ((before.Revision == after?.Revision && !KeptColumns) || IsBack(before, after) || IsBack(before, now))
+        return (before, after, now) switch
         {
-            report.Unchanged++;
-            return null;
-        }
+            // The row is new. Only one that the mistake has inserted, and that still exists, is deleted.
+            (null, _, null) => null,
+            (null, null, _) => Restore(before, now),
+            (null, _, _) => RevertInsert(after, now),
 
-        if (after is not null && now is not null && after.Created == now.Created)
-        {
-            // An expiry that was removed can't come back, so the row would stay for ever.
-            return now.Lease is null && LeavesOutLeased(before) ? null : RevertUpdate(before, after, now);
-        }
+            _ when IsUnharmed(before, after, now) => CountUnchanged(),
 
-        var isStillDeleted = after is null && now is null && !History!.WasWrittenLater(before.Key);
-        return isStillDeleted || Overwrites(new(before.Key, Deleted: now is null)) ? Restore(before, now) : null;
+            // The mistake has updated or deleted it, and it is still that row or still deleted.
+            (_, { }, { }) when after.Created == now.Created => RevertUpdate(before, after, now),
+            (_, null, null) when !History!.WasWrittenLater(before.Key) => Restore(before, now),
+
+            // It was deleted or created again later.
+            _ => Overwrites(new(before.Key, Deleted: now is null)) ? Restore(before, now) : null,
+        };
+    }
+
+    // A row that was not written can still show another default.
+    private bool IsUnharmed(Row before, Row? after, Row? now) =>
+        (before.Revision == after?.Revision && !KeptColumns) || IsBack(before, after) || IsBack(before, now);
+
+    private UndoStep? CountUnchanged()
+    {
+        report.Unchanged++;
+        return null;
     }
 
     private UndoStep? RevertInsert(Row after, Row now)
@@ -142,6 +146,12 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
 
     private UndoStep? RevertUpdate(Row before, Row after, Row now)
     {
+        // An expiry that was removed can't come back, so the row would stay for ever.
+        if (now.Lease is null && LeavesOutLeased(before))
+        {
+            return null;
+        }
+
         var step = plan.HasColumns ? RevertColumns(before, after, now) : RevertValue(before, after, now);
         var hasWrongExpiry =
             before.Lease is null

@@ -7,31 +7,12 @@ namespace RaftCluster.Cli;
 /// The work of <c>raftctl undo</c>. It brings back the table and its indexes, and lists the earlier rows beside the
 /// live ones. <see cref="UndoRules"/> decides on each key, and <see cref="UndoWriter"/> writes.
 /// </summary>
-/// <param name="context">The command.</param>
-/// <param name="live">The live cluster.</param>
-/// <param name="plan">The rows, and whether changed ones stay.</param>
-/// <param name="writes">False to only show what would be written.</param>
-/// <param name="withIndexes">Whether indexes come back that may have been dropped on purpose.</param>
-/// <param name="only">The columns to revert; empty for whole rows.</param>
-internal sealed class UndoRun(
-    CommandContext context,
-    RaftClusterClient live,
-    ImportPlan plan,
-    bool writes,
-    bool withIndexes,
-    string[] only
-)
+internal sealed class UndoRun(CommandContext context, RaftClusterClient live, UndoRequest request)
 {
-    /// <inheritdoc cref="UndoRules.KeepsWritten"/>
-    internal bool KeepsWritten { get; init; }
-
-    /// <inheritdoc cref="UndoWriter.ForbidsPlaceholders"/>
-    internal bool ForbidsPlaceholders { get; init; }
-
-    internal string Table => plan.Table!;
+    internal string Table => request.Plan.Table!;
 
     internal Task<UndoSource> OpenAsync(RaftClusterClient cluster, long? revision = null) =>
-        UndoSource.OpenAsync(cluster, revision, plan, context.Cancellation);
+        UndoSource.OpenAsync(cluster, revision, request.Plan, context.Cancellation);
 
     /// <summary>Runs it, and prints the result.</summary>
     /// <param name="before">The table before the mistake.</param>
@@ -45,83 +26,29 @@ internal sealed class UndoRun(
             return exitCode;
         }
 
-        var table = now.Definition ?? before.Definition!;
-        var columns = new ColumnChanges(before.Definition!, table);
-        var report = new UndoReport(plan, before, after, writes) { WasDropped = now.Definition is null };
+        var report = new UndoReport(request.Plan, before, after, request.Writes)
+        {
+            WasDropped = now.Definition is null,
+        };
         report.Notes.AddRange(note is null ? [] : [note]);
-        report.Notes.AddRange(report.WasDropped ? DescribeLosses(table) : columns.Describe());
-        if (now.Definition is { Sites.Count: > 0, Home: null })
-        {
-            report.Notes.Add(
-                "the table is shared: undo at one site only, or sums count twice. Writes that have not arrived "
-                    + "here yet may be overwritten"
-            );
-        }
-
-        if (only is not [])
-        {
-            report.Notes.Add($"only {string.Join(", ", only)}: other columns, inserts and deletes are ignored");
-        }
-
+        report.Notes.AddRange(DescribeLimits(before.Definition!, now.Definition));
         var history = after is null ? null : await ReadHistoryAsync(before, after, now);
-        var indexes = only is [] || withIndexes ? await ChooseIndexesAsync(before, after, now, report) : [];
-        if (report.WasDropped && writes)
+        var indexes =
+            request.Only is [] || request.WithIndexes ? await ChooseIndexesAsync(before, after, now, report) : [];
+        if (report.WasDropped && request.Writes)
         {
-            // The indexes come before the rows, so that no client can take a unique value a second time.
-            var ifAbsent = new WriteOptions { When = Precondition.Absent };
-            _ = await live.Tables.ReplaceAsync(Table, Unshared(table), ifAbsent, context.Cancellation);
-            if (table.Ensured == true)
-            {
-                _ = await live.Tables.EnsureSchemaAsync(Table, Unshared(table), cancellation: context.Cancellation);
-            }
-
-            foreach (var index in indexes)
-            {
-                _ = await EnsureAsync(index);
-            }
+            await RecreateAsync(before.Definition!, indexes);
         }
 
-        var rules = new UndoRules(plan, table, columns, report)
-        {
-            KeptColumns =
-                after?.Definition is { } left && !new ColumnChanges(before.Definition!, left).Describe().Any(),
-            Only = only,
-            History = history,
-            KeepsWritten = KeepsWritten,
-        };
-        var hidden = await HiddenColumnValues.OpenAsync(now, report, context.Cancellation);
-        var warnings = writes ? context.Terminal.Error : null;
-        var steps = Steps(before, after, now, rules, report).Select(step => hidden.Keep(step, warnings));
-        var writer = new UndoWriter(
-            context,
-            now,
-            table,
-            report,
-            isConditional: plan.KeepsExisting || after is not null || only is not []
-        )
-        {
-            KeepsWritten = KeepsWritten,
-            ForbidsPlaceholders = ForbidsPlaceholders,
-        };
-        await (writes ? writer.WriteAsync(steps) : writer.PreviewAsync(steps));
-        if (history is not null && !writes)
-        {
-            report.Splits =
-                report.Planned > 0 ? await new SplitTransactions(history, plan, only, report).FindAsync() : [];
-        }
+        await RevertRowsAsync(before, after, now, history, report);
 
-        if (history?.CompactedBelow is { } oldest)
-        {
-            report.Notes.Add($"the history begins at revision {oldest}, so earlier changes are compared only by value");
-        }
-
-        // In a table that exists they come last, because the mistake's rows may have duplicates.
+        // In a table that exists the indexes come last, because the mistake's rows may have duplicates.
         var failure = report.WasDropped
             ? null
-            : await RestoreIndexesAsync(indexes, report, isAsked: withIndexes || after is not null);
+            : await RestoreIndexesAsync(indexes, report, isAsked: request.WithIndexes || after is not null);
         await NoteSubscriptionsAsync(report);
         await report.PrintAsync(context);
-        if (writes && report.Rejected.TryPeek(out var first))
+        if (request.Writes && report.Rejected.TryPeek(out var first))
         {
             return context.Fail(
                 ExitCodes.Rejected,
@@ -141,11 +68,68 @@ internal sealed class UndoRun(
             );
     }
 
+    /// <summary>The indexes come before the rows, so that no client can take a unique value a second time.</summary>
+    private async Task RecreateAsync(TableDefinition table, List<IndexInfo> indexes)
+    {
+        var ifAbsent = new WriteOptions { When = Precondition.Absent };
+        _ = await live.Tables.ReplaceAsync(Table, Unshared(table), ifAbsent, context.Cancellation);
+        if (table.Ensured == true)
+        {
+            _ = await live.Tables.EnsureSchemaAsync(Table, Unshared(table), cancellation: context.Cancellation);
+        }
+
+        foreach (var index in indexes)
+        {
+            _ = await EnsureAsync(index);
+        }
+    }
+
+    private async Task RevertRowsAsync(
+        UndoSource before,
+        UndoSource? after,
+        UndoSource now,
+        UndoHistory? history,
+        UndoReport report
+    )
+    {
+        var table = now.Definition ?? before.Definition!;
+        var rules = new UndoRules(request.Plan, table, new ColumnChanges(before.Definition!, table), report)
+        {
+            KeptColumns =
+                after?.Definition is { } left && !new ColumnChanges(before.Definition!, left).Describe().Any(),
+            Only = request.Only,
+            History = history,
+            KeepsWritten = request.KeepsWritten,
+        };
+        var hidden = await HiddenColumnValues.OpenAsync(now, report, context.Cancellation);
+        var warnings = request.Writes ? context.Terminal.Error : null;
+        var steps = Steps(before, after, now, rules, report).Select(step => hidden.Keep(step, warnings));
+        var isConditional = request.Plan.KeepsExisting || after is not null || request.Only is not [];
+        var writer = new UndoWriter(context, now, table, report, isConditional)
+        {
+            KeepsWritten = request.KeepsWritten,
+            ForbidsPlaceholders = request.ForbidsPlaceholders,
+        };
+        await (request.Writes ? writer.WriteAsync(steps) : writer.PreviewAsync(steps));
+        if (history is not null && !request.Writes)
+        {
+            report.Splits =
+                report.Planned > 0
+                    ? await new SplitTransactions(history, request.Plan, request.Only, report).FindAsync()
+                    : [];
+        }
+
+        if (history?.CompactedBelow is { } oldest)
+        {
+            report.Notes.Add($"the history begins at revision {oldest}, so earlier changes are compared only by value");
+        }
+    }
+
     private async Task<UndoHistory> ReadHistoryAsync(UndoSource before, UndoSource after, UndoSource now)
     {
         var start = await before.GetRevisionAsync(context.Cancellation);
         var history = new UndoHistory(context, now, start, await after.GetRevisionAsync(context.Cancellation));
-        await history.LoadAsync(only);
+        await history.LoadAsync(request.Only);
         return history;
     }
 
@@ -185,7 +169,7 @@ internal sealed class UndoRun(
             );
         }
 
-        if (only is not [])
+        if (request.Only is not [])
         {
             return RefuseColumns(definition, after is null ? existing : after.Definition, existing);
         }
@@ -212,7 +196,7 @@ internal sealed class UndoRun(
                     null => "the table was dropped",
                     { Leaderless: not null } => "a leaderless table has no conditional writes",
                     { Columns: { } all }
-                        when only.Except(all.Select(column => column.Name)).FirstOrDefault() is { } name =>
+                        when request.Only.Except(all.Select(column => column.Name)).FirstOrDefault() is { } name =>
                         $"the column '{name}' must exist before the changes to undo, after them, and now",
                     _ => null,
                 }
@@ -241,7 +225,7 @@ internal sealed class UndoRun(
             }
 
             var isLost =
-                withIndexes
+                request.WithIndexes
                 || (
                     after?.Indexes.All(other => other.Name != index.Name)
                     ?? await WasDroppedAsync(before.Definition!, now.Definition)
@@ -298,8 +282,8 @@ internal sealed class UndoRun(
         {
             try
             {
-                _ = writes ? await EnsureAsync(index) : null;
-                report.Notes.Add($"the index {index.Name} {(writes ? "is" : "would be")} created again");
+                _ = request.Writes ? await EnsureAsync(index) : null;
+                report.Notes.Add($"the index {index.Name} {(request.Writes ? "is" : "would be")} created again");
             }
             catch (RaftClusterException unfit)
                 when (unfit is not (ClusterUnavailableException or OutcomeUnknownException))
@@ -327,8 +311,8 @@ internal sealed class UndoRun(
                 let prefix = each.Definition.Prefix ?? ""
                 where (each.Definition.Table ?? Table) == Table
                 where
-                    prefix.StartsWith(plan.Prefix, StringComparison.Ordinal)
-                    || plan.Prefix.StartsWith(prefix, StringComparison.Ordinal)
+                    prefix.StartsWith(request.Plan.Prefix, StringComparison.Ordinal)
+                    || request.Plan.Prefix.StartsWith(prefix, StringComparison.Ordinal)
                 select $"the subscription {each.Name} sees these writes, and receives each restored deleted row as "
                     + "an insert"
             );
@@ -355,14 +339,27 @@ internal sealed class UndoRun(
             };
     }
 
-    /// <summary>What a dropped table does not get back.</summary>
-    private IEnumerable<string> DescribeLosses(TableDefinition definition)
+    /// <summary>What the undo does not bring back. The present definition is null for a dropped table.</summary>
+    private IEnumerable<string> DescribeLimits(TableDefinition earlier, TableDefinition? present)
     {
-        if (definition.Sites is { Count: > 0 } sites)
-        {
-            yield return $"it was shared by {string.Join(", ", sites)}, and is restored unshared: 'raftctl table share "
-                + $"{Table} --with SITE' shares it";
-        }
+        string?[] notes =
+        [
+            .. present is null ? [] : new ColumnChanges(earlier, present).Describe(),
+            (earlier, present) switch
+            {
+                ({ Sites: { Count: > 0 } sites }, null) =>
+                    $"it was shared by {string.Join(", ", sites)}, and is restored unshared: 'raftctl table share "
+                        + $"{Table} --with SITE' shares it",
+                (_, { Sites.Count: > 0, Home: null }) =>
+                    "the table is shared: undo at one site only, or sums count twice. Writes that have not arrived "
+                        + "here yet may be overwritten",
+                _ => null,
+            },
+            request.Only is []
+                ? null
+                : $"only {string.Join(", ", request.Only)}: other columns, inserts and deletes are ignored",
+        ];
+        return notes.OfType<string>();
     }
 
     /// <summary>Joins the listings by their keys, and yields the writes that the rules decide on.</summary>
