@@ -1,5 +1,5 @@
 using Grpc.Core;
-using RaftCluster.Cli.EtcdUserMessages;
+using RaftCluster.Cli.EtcdMessages;
 
 namespace RaftCluster.Cli;
 
@@ -24,22 +24,14 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
             "Users and roles are",
             async () =>
             {
-                var roles = await CallAsync(
-                    source,
-                    (auth, options) => auth.RoleListAsync(new Nothing(), options),
-                    stop
-                );
-                foreach (var role in roles.Items)
+                var roles = await CallAsync(source, (auth, options) => auth.RoleListAsync(new(), options), stop);
+                foreach (var role in roles.Roles)
                 {
                     await TryAsync($"The role '{RowText.Escaped(role)}' is", () => CopyRoleAsync(role, stop));
                 }
 
-                var users = await CallAsync(
-                    source,
-                    (auth, options) => auth.UserListAsync(new Nothing(), options),
-                    stop
-                );
-                foreach (var user in users.Items)
+                var users = await CallAsync(source, (auth, options) => auth.UserListAsync(new(), options), stop);
+                foreach (var user in users.Users)
                 {
                     await TryAsync($"The user '{RowText.Escaped(user)}' is", () => CopyUserAsync(user, stop));
                 }
@@ -60,11 +52,11 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
             return;
         }
 
-        var named = new Named { Name = role };
+        var named = new AuthRoleGetRequest { Role = role };
         var inSource = await CallAsync(source, (auth, options) => auth.RoleGetAsync(named, options), stop);
-        _ = await AddAsync((auth, options) => auth.RoleAddAsync(named, options), stop);
+        _ = await AddAsync((auth, options) => auth.RoleAddAsync(new() { Name = role }, options), stop);
         var inTarget = await CallAsync(target, (auth, options) => auth.RoleGetAsync(named, options), stop);
-        if (inTarget.Items.Except(inSource.Items).Any())
+        if (inTarget.Perm.Except(inSource.Perm).Any())
         {
             _rolesMatchingEtcd.Remove(role);
             ReportOnce(
@@ -74,9 +66,9 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
             return;
         }
 
-        foreach (var permission in inSource.Items.Except(inTarget.Items))
+        foreach (var permission in inSource.Perm.Except(inTarget.Perm))
         {
-            var grant = new PermissionOfRole { Role = role, Permission = permission };
+            var grant = new AuthRoleGrantPermissionRequest { Name = role, Perm = permission };
             _ = await CallAsync(target, (auth, options) => auth.RoleGrantPermissionAsync(grant, options), stop);
         }
 
@@ -85,13 +77,13 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
 
     private async Task CopyUserAsync(string user, CancellationToken stop)
     {
-        var named = new Named { Name = user };
+        var named = new AuthUserGetRequest { Name = user };
         var displayName = RowText.Escaped(user);
-        var inSource = (await CallAsync(source, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
-        var newUser = new NewUser
+        var inSource = (await CallAsync(source, (auth, options) => auth.UserGetAsync(named, options), stop)).Roles;
+        var newUser = new AuthUserAddRequest
         {
             Name = user,
-            Options = new UserOptions { NoPassword = true },
+            Options = new UserAddOptions { NoPassword = true },
         };
         if (await AddAsync((auth, options) => auth.UserAddAsync(newUser, options), stop))
         {
@@ -103,7 +95,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
 
         // The target lists roles differently. Every token has "monitor", and "root" is listed as "admin". So a user
         // with only "root" in etcd has "admin" and "monitor" here, and neither is an extra role.
-        var inTarget = (await CallAsync(target, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
+        var inTarget = (await CallAsync(target, (auth, options) => auth.UserGetAsync(named, options), stop)).Roles;
         bool IsExpected(string role) => role == "monitor" || (role == "admin" && inSource.Contains(Root));
         if (!inTarget.Except(inSource).All(IsExpected))
         {
@@ -128,15 +120,15 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
                 continue;
             }
 
-            var grant = new RoleOfUser { User = user, Role = role };
+            var grant = new AuthUserGrantRoleRequest { User = user, Role = role };
             _ = await CallAsync(target, (auth, options) => auth.UserGrantRoleAsync(grant, options), stop);
         }
     }
 
     /// <summary>Adds a role or a user to the target.</summary>
     /// <returns>False if it already existed.</returns>
-    private async Task<bool> AddAsync(
-        Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<Nothing>> add,
+    private async Task<bool> AddAsync<T>(
+        Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<T>> add,
         CancellationToken stop
     )
     {
