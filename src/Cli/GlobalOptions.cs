@@ -9,6 +9,9 @@ internal sealed class GlobalOptions
 {
     private static readonly TimeSpan _minConnectTimeout = TimeSpan.FromSeconds(2);
 
+    /// <summary>The content of each pipe that was read, for the command's next client.</summary>
+    private readonly Dictionary<string, byte[]> _pipes = [];
+
     internal Option<string?> Endpoints { get; } =
         new("--endpoints", "-e")
         {
@@ -128,10 +131,9 @@ internal sealed class GlobalOptions
         var options = new RaftClusterOptions
         {
             Token = token,
-            // Reread the file, because a lock may be held for months while tokens rotate. A pipe, which has no length,
-            // can be read only once.
-            TokenFile = File.Exists(file) && new FileInfo(file).Length > 0 ? file : null,
-            Authorities = authorities is null ? null : ReadAuthorities(authorities, terminal),
+            // Reread the file, because a lock may be held for months while tokens rotate.
+            TokenFile = _pipes.ContainsKey(file) ? null : FileOf(file),
+            Authorities = authorities is null ? null : ReadAuthorities(authorities, terminal, Read(authorities)),
             CertificateFile = FileOf(certificate ?? saved?.Cert),
             KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Variable("RAFT_CERT_KEY") ?? identity?.CertKey),
             Time = terminal.Time,
@@ -180,7 +182,7 @@ internal sealed class GlobalOptions
     /// context's file.
     /// </summary>
     /// <returns>The token, or null for none; and its file, which is empty if it has none.</returns>
-    private static (string? Token, string File) TokenOf(string? specifiedFile, string? savedFile, Terminal terminal)
+    private (string? Token, string File) TokenOf(string? specifiedFile, string? savedFile, Terminal terminal)
     {
         var file = specifiedFile ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
         var environmentToken = terminal.Environment("RAFT_TOKEN");
@@ -206,9 +208,20 @@ internal sealed class GlobalOptions
 
     private static string? FileOf(string? specified) => string.IsNullOrEmpty(specified) ? null : specified;
 
+    private byte[] Read(string file)
+    {
+        if (_pipes.TryGetValue(file, out var content))
+        {
+            return content;
+        }
+
+        content = TextFile.ReadBytes(file, out var isPipe);
+        return isPipe ? _pipes[file] = content : content;
+    }
+
     /// <summary>Reads the first line that is not a comment. A node's token file may have more lines.</summary>
-    internal static string ReadToken(string file, Terminal terminal) =>
-        Token(file, TokenLines.Of(TextFile.Read(file)).FirstOrDefault().Text, terminal)
+    internal string ReadToken(string file, Terminal terminal) =>
+        Token(file, TokenLines.Of(TextFile.Decode(Read(file))).FirstOrDefault().Text, terminal)
         ?? throw new IOException($"{file} contains no token.");
 
     /// <summary>
@@ -243,9 +256,9 @@ internal sealed class GlobalOptions
 
     /// <summary>The CAs of a file.</summary>
     /// <exception cref="IOException">It can't be read, or holds none.</exception>
-    internal static X509Certificate2Collection ReadAuthorities(string file, Terminal terminal)
+    internal static X509Certificate2Collection ReadAuthorities(string file, Terminal terminal, byte[]? content = null)
     {
-        var read = PemFile.Read(TextFile.ReadBytes(file));
+        var read = PemFile.Read(content ?? TextFile.ReadBytes(file));
         if (read.Certificates.Count == 0)
         {
             throw new IOException(

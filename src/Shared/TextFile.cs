@@ -18,11 +18,16 @@ internal static class TextFile
     /// <summary>Reads the raw bytes of a file.</summary>
     /// <exception cref="IOException">It can't be read, is a folder, or is too long.</exception>
     /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>
-    public static byte[] ReadBytes(string path)
+    public static byte[] ReadBytes(string path) => ReadBytes(path, out _);
+
+    /// <summary>Reads the raw bytes of a file, and tells whether it is a pipe, which can be read only once.</summary>
+    /// <inheritdoc cref="ReadBytes(string)"/>
+    public static byte[] ReadBytes(string path, out bool isPipe)
     {
         try
         {
             using var file = File.OpenRead(path);
+            isPipe = !file.CanSeek;
             var content = new ArrayBufferWriter<byte>();
             while (file.Read(content.GetSpan(4096)) is var count and > 0)
             {
@@ -45,7 +50,7 @@ internal static class TextFile
     }
 
     /// <summary>Reads a file as text. Invalid bytes become U+FFFD.</summary>
-    /// <inheritdoc cref="ReadBytes"/>
+    /// <inheritdoc cref="ReadBytes(string)"/>
     public static string Read(string path) => Decode(ReadBytes(path));
 
     /// <summary>Decodes a file's content. Invalid bytes become U+FFFD.</summary>

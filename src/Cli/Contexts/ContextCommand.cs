@@ -155,7 +155,7 @@ internal sealed class ContextCommand(Terminal terminal, GlobalOptions globals)
         }
 
         _ = added.Ca is null ? null : GlobalOptions.ReadAuthorities(added.Ca, terminal);
-        _ = added.TokenFile is null ? null : GlobalOptions.ReadToken(added.TokenFile, terminal);
+        _ = added.TokenFile is null ? null : globals.ReadToken(added.TokenFile, terminal);
     }
 
     private async Task<int> UseAsync(CommandContext context)

@@ -1,3 +1,4 @@
+using System.IO.Pipes;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Cli;
@@ -137,6 +138,24 @@ public sealed class ContextTests : IAsyncLifetime
 
         Assert.Equal([null], TokensAt(_other));
         Assert.Contains("--their-token-file", prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Token_from_a_pipe_serves_every_client_of_a_command()
+    {
+        _ = _prod.On("GET", "/v1/sites", 200, """{"name":"eu","items":[]}""");
+        _ = _other.Problem("GET", "/v1/sites", 401, "unauthenticated", "not-applied");
+        using var writer = new AnonymousPipeServerStream(PipeDirection.Out);
+        using var reader = writer.ClientSafePipeHandle;
+
+        // This is what a shell passes for <(command).
+        var path = $"/dev/fd/{reader.DangerousGetHandle()}";
+        Needs.UnixFile(path);
+        writer.Write("piped\n"u8);
+        writer.Close();
+        _ = await RunAsync(ExitCodes.Rejected, Words($"site add us OTHER --token-file {path}"));
+
+        Assert.Equal(["Bearer piped", "Bearer piped"], TokensAt(_prod).Concat(TokensAt(_other)));
     }
 
     [Fact]
