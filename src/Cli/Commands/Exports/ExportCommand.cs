@@ -106,7 +106,7 @@ internal static class ExportCommand
     }
 
     private static string Describe(ExportLine result) =>
-        $"{result.Exported} {(result.Exported == 1 ? "row" : "rows")} exported"
+        $"{Numbers.Of(result.Exported, "row")} exported"
         + (
             result.Revision is { } revision
                 ? $" at revision {revision}"
