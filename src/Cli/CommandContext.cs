@@ -63,6 +63,9 @@ internal sealed class CommandContext(
     /// </summary>
     internal TimeSpan TimeoutOr(TimeSpan usual) => IsTimeoutSpecified ? Timeout : usual;
 
+    /// <summary>Pauses the command. A loop that waits with a deadline uses a <see cref="Poller"/>.</summary>
+    internal Task DelayAsync(TimeSpan delay) => Task.Delay(delay, terminal.Time, cancellation);
+
     /// <summary>Runs a command's action, and turns its failures into lines and exit codes.</summary>
     internal static Func<ParseResult, CancellationToken, Task<int>> Action(
         Terminal terminal,

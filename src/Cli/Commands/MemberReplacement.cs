@@ -89,14 +89,13 @@ internal sealed class MemberReplacement(CommandContext context, RaftClusterClien
 
     private async Task AwaitVoteAsync(string id, TimeSpan within)
     {
-        var time = context.Terminal.Time;
-        var started = time.GetTimestamp();
+        var poller = new Poller(context, TimeSpan.FromMilliseconds(500), within);
         await context.Terminal.Error.WriteLineAsync(
             $"{id} is a member now; waiting until it has caught up and votes, "
                 + $"{Durations.Short(within)} at most. If it does not run yet, "
                 + $"start it with --join {context.Nodes[0].GetLeftPart(UriPartial.Authority)}."
         );
-        while (true)
+        do
         {
             var members = await client.Members.ListAsync(context.Cancellation);
             var replacement = members.Members.FirstOrDefault(member => member.Id == id);
@@ -110,20 +109,15 @@ internal sealed class MemberReplacement(CommandContext context, RaftClusterClien
             {
                 _ = await client.Members.AlterAsync(id, new MemberChange { Promote = "auto" }, context.Cancellation);
             }
+        } while (await poller.NextAsync());
 
-            if (time.GetElapsedTime(started) > within)
-            {
-                throw new RaftClusterException(
-                    $"{id} is a learner and did not catch up within {Durations.Short(within)}; nothing was "
-                        + "removed, and 'raftctl member list' shows its lag.",
-                    Outcome.NotApplied,
-                    endpoint: null,
-                    inner: null
-                );
-            }
-
-            await Task.Delay(TimeSpan.FromMilliseconds(500), time, context.Cancellation);
-        }
+        throw new RaftClusterException(
+            $"{id} is a learner and did not catch up within {Durations.Short(within)}; nothing was "
+                + "removed, and 'raftctl member list' shows its lag.",
+            Outcome.NotApplied,
+            endpoint: null,
+            inner: null
+        );
     }
 }
 

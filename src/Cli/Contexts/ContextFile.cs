@@ -73,17 +73,16 @@ internal static class ContextFile
 
     private static async Task<FileStream> LockAsync(string path, CommandContext context)
     {
-        var time = context.Terminal.Time;
-        var startedAt = time.GetTimestamp();
+        var poller = new Poller(context, TimeSpan.FromMilliseconds(20), _lockTimeout);
         while (true)
         {
             try
             {
                 return new FileStream(path, FileMode.OpenOrCreate, FileAccess.Write, FileShare.None);
             }
-            catch (IOException) when (File.Exists(path) && time.GetElapsedTime(startedAt) < _lockTimeout)
+            catch (IOException) when (File.Exists(path) && !poller.HasExpired)
             {
-                await Task.Delay(TimeSpan.FromMilliseconds(20), time, context.Cancellation);
+                _ = await poller.NextAsync();
             }
         }
     }

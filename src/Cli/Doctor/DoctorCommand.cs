@@ -79,7 +79,7 @@ internal static class DoctorCommand
         // A link to a node that has just come back counts as broken until its next probe.
         for (var tries = 0; tries < 4 && nodes.Exists(node => node.BrokenLinks(nodes).Any()); tries++)
         {
-            await Task.Delay(TimeSpan.FromSeconds(1), context.Terminal.Time, context.Cancellation);
+            await context.DelayAsync(TimeSpan.FromSeconds(1));
             foreach (var (at, node) in nodes.Index().Where(each => each.Item.BrokenLinks(nodes).Any()).ToList())
             {
                 nodes[at] = await QueryAsync(node.View);

@@ -161,12 +161,12 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
                 }
             }
 
-            var startedAt = context.Terminal.Time.GetTimestamp();
+            var poller = new Poller(context, _pause, within);
             foreach (var member in group)
             {
                 while (!await HoldsAsync(member))
                 {
-                    if (context.Terminal.Time.GetElapsedTime(startedAt) > within)
+                    if (!await poller.NextAsync())
                     {
                         return Stopped(
                             ExitCodes.Unavailable,
@@ -176,8 +176,6 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
                             isPair
                         );
                     }
-
-                    await Task.Delay(_pause, context.Terminal.Time, context.Cancellation);
                 }
             }
 

@@ -190,7 +190,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
                 throw lastUnknown;
             }
 
-            await Task.Delay(_pause, time, context.Cancellation);
+            await context.DelayAsync(_pause);
             // RepeatsAfter tells the node how long ago the first attempt started, so that it can detect later writes.
             options = options with
             {

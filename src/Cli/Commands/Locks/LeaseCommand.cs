@@ -208,7 +208,7 @@ internal static class LeaseCommand
                         while (!context.Parsed.GetValue(once))
                         {
                             // Renew three times in each TTL, so that one slow renewal does not lose the lease.
-                            await Task.Delay(status.TimeToLive / 3, terminal.Time, context.Cancellation);
+                            await context.DelayAsync(status.TimeToLive / 3);
                             if (!await client.Leases.KeepAliveAsync(lease, context.Cancellation))
                             {
                                 return await AbsentAsync(context, lease);

@@ -107,7 +107,7 @@ internal sealed class RollingRestart(
         if (before.Members.Any(member => member.Status!.DiskHealth is null))
         {
             // A node of an earlier release does not watch its disk, and another caller's probe may just be hanging.
-            await Task.Delay(NodeView.ProbeVerdictDelay, context.Terminal.Time, context.Cancellation);
+            await context.DelayAsync(NodeView.ProbeVerdictDelay);
         }
 
         await DrainAsync(id);
@@ -132,7 +132,7 @@ internal sealed class RollingRestart(
     /// <summary>Waits until the node may be stopped, and returns the cluster's state.</summary>
     private async Task<ClusterSnapshot> CheckAsync(string id, Func<ClusterSnapshot, string?> whyNot)
     {
-        var startedAt = context.Terminal.Time.GetTimestamp();
+        var poller = new Poller(context, _pause, _transientTolerance);
         while (true)
         {
             var snapshot = await ClusterSnapshot.TakeAsync(context, client);
@@ -142,12 +142,10 @@ internal sealed class RollingRestart(
                 return snapshot;
             }
 
-            if (HasElapsed(startedAt, _transientTolerance))
+            if (!await poller.NextAsync())
             {
                 throw new RestartStoppedException(ExitCodes.Rejected, $"{id} can't be restarted now: {why}");
             }
-
-            await PauseAsync();
         }
     }
 
@@ -183,7 +181,7 @@ internal sealed class RollingRestart(
         catch (RaftClusterException rejected) when (rejected.Code == "leader-not-changed" && tries < MaxDrains)
         {
             // Nothing has changed. A node that has only just restarted may be too slow to win the election in time.
-            await PauseAsync();
+            await context.DelayAsync(_pause);
             await DrainAsync(id, tries + 1);
         }
         catch (RaftClusterException rejected)
@@ -269,10 +267,10 @@ internal sealed class RollingRestart(
     /// </summary>
     private async Task AwaitReturnAsync(string id, DateTimeOffset? startedBefore)
     {
-        var startedAt = context.Terminal.Time.GetTimestamp();
-        while (true)
+        var poller = new Poller(context, _pause, within);
+        string? trouble;
+        do
         {
-            string? trouble;
             try
             {
                 var snapshot = await ClusterSnapshot.TakeAsync(context, client);
@@ -286,7 +284,7 @@ internal sealed class RollingRestart(
                 };
                 if (trouble is null)
                 {
-                    var took = context.Terminal.Time.GetElapsedTime(startedAt);
+                    var took = poller.Elapsed;
                     await ReportAsync(
                         new RestartLine("back", id, node!.Status!.Version, (long)took.TotalMilliseconds),
                         $"{id}: back after {Durations.Short(took)}, version {node.Status.Version ?? "unknown"}"
@@ -298,24 +296,14 @@ internal sealed class RollingRestart(
             {
                 trouble = unavailable.Message;
             }
+        } while (await poller.NextAsync());
 
-            if (HasElapsed(startedAt, within))
-            {
-                throw new RestartStoppedException(
-                    ExitCodes.Unavailable,
-                    $"{id} is not back within {Durations.Short(within)}: {trouble}",
-                    $"{id} is left drained: when it is healthy, run 'raftctl node undrain {id}', and add it to "
-                        + "--skip. "
-                );
-            }
-
-            await PauseAsync();
-        }
+        throw new RestartStoppedException(
+            ExitCodes.Unavailable,
+            $"{id} is not back within {Durations.Short(within)}: {trouble}",
+            $"{id} is left drained: when it is healthy, run 'raftctl node undrain {id}', and add it to " + "--skip. "
+        );
     }
-
-    private bool HasElapsed(long startedAt, TimeSpan limit) => context.Terminal.Time.GetElapsedTime(startedAt) > limit;
-
-    private Task PauseAsync() => Task.Delay(_pause, context.Terminal.Time, context.Cancellation);
 
     private Task ReportAsync(RestartLine line, string words) =>
         context.Terminal.Out.WriteLineAsync(

@@ -65,10 +65,10 @@ internal sealed class SharingNotices(CommandContext context, RaftClusterClient c
     public Task OfUnconfirmedMoveAsync(string home) =>
         SayAsync(async () =>
         {
-            var time = context.Terminal.Time;
-            for (var movedAt = time.GetTimestamp(); ; await Task.Delay(_poll, time, context.Cancellation))
+            var poller = new Poller(context, _poll, _maxWait);
+            while (true)
             {
-                var age = time.GetElapsedTime(movedAt);
+                var age = poller.Elapsed;
                 var site = (await client.Sites.ListAsync(context.Cancellation)).Items.FirstOrDefault(one =>
                     one.Name == home
                 );
@@ -77,7 +77,7 @@ internal sealed class SharingNotices(CommandContext context, RaftClusterClient c
                     return null;
                 }
 
-                if (site.Waits is not null || age >= _maxWait)
+                if (site.Waits is not null || !await poller.NextAsync())
                 {
                     return $"{home} has not confirmed the move yet: keep this site running until it has";
                 }

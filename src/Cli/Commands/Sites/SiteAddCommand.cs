@@ -318,7 +318,7 @@ internal static class SiteAddCommand
                 return why is null ? null : $"{sites.Name} is not replicating from {site} yet: {why}";
             }
 
-            await Task.Delay(_pollInterval, context.Terminal.Time, context.Cancellation);
+            await context.DelayAsync(_pollInterval);
         }
     }
 }

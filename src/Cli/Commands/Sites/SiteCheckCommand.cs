@@ -228,8 +228,9 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
     /// <returns>Why it gave up; null once the copies are complete.</returns>
     private async Task<string?> AwaitCopiesAsync(CommandContext context, RaftClusterClient copier, string source)
     {
-        var (time, said) = (terminal.Time, (string?)null);
-        for (var workedAt = time.GetTimestamp(); ; await Task.Delay(_poll, time, context.Cancellation))
+        var poller = new Poller(context, _poll, context.TimeoutOr(_linkTimeout));
+        string? said = null;
+        while (true)
         {
             var link = (await copier.Sites.ListAsync(context.Cancellation)).Items.FirstOrDefault(one =>
                 one.Name == source
@@ -240,16 +241,20 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
                 return link is null ? $"it has no link to {source}" : null;
             }
 
-            workedAt = works ? time.GetTimestamp() : workedAt;
-            if (time.GetElapsedTime(workedAt) >= context.TimeoutOr(_linkTimeout))
+            if (works)
             {
-                return $"its link to {source} is stalled: {link.Waits}";
+                poller.Restart();
             }
 
-            if (link.Copying is { } table && table != said && !context.Json)
+            if (link.Copying is { } table && table != said && !context.Json && !poller.HasExpired)
             {
                 said = table;
                 await terminal.Error.WriteLineAsync($"raftctl: waiting for the copy of {table}");
+            }
+
+            if (!await poller.NextAsync())
+            {
+                return $"its link to {source} is stalled: {link.Waits}";
             }
         }
     }

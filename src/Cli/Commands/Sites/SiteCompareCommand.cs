@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Client;
@@ -57,9 +56,7 @@ internal static class SiteCompareCommand
                         );
                     }
 
-                    var comparing = names.ConvertAll(site =>
-                        CompareAsync(client, site, context.TimeoutOr(_timeout), context.Cancellation)
-                    );
+                    var comparing = names.ConvertAll(site => CompareAsync(context, client, site));
                     var results = await new ProgressLine(terminal).WhileAsync(
                         Task.WhenAll(comparing),
                         () =>
@@ -129,17 +126,16 @@ internal static class SiteCompareCommand
         + ". It may be low on disk space, or its link to this site may be down: 'raftctl site list' there says which";
 
     private static async Task<(string Line, int ExitCode)> CompareAsync(
+        CommandContext context,
         RaftClusterClient client,
-        string name,
-        TimeSpan timeout,
-        CancellationToken cancellation
+        string name
     )
     {
-        var round = await client.Sites.CompareAsync(name, cancellation);
-        var lastProgressAt = Stopwatch.GetTimestamp();
+        var round = await client.Sites.CompareAsync(name, context.Cancellation);
+        var poller = new Poller(context, _pollInterval, context.TimeoutOr(_timeout));
         while (true)
         {
-            var sites = await client.Sites.ListAsync(cancellation);
+            var sites = await client.Sites.ListAsync(context.Cancellation);
             if (sites.Items.FirstOrDefault(site => site.Name == name) is not { Comparison: { } comparison } link)
             {
                 return ($"{name}: not compared, its link was removed", ExitCodes.NotFound);
@@ -154,19 +150,19 @@ internal static class SiteCompareCommand
             if (comparison.Round < round)
             {
                 // The leader changed before it had recorded the request.
-                round = await client.Sites.CompareAsync(name, cancellation);
+                round = await client.Sites.CompareAsync(name, context.Cancellation);
             }
 
             if (StallOf(link, comparison, round) is not { } why)
             {
-                lastProgressAt = Stopwatch.GetTimestamp();
+                poller.Restart();
             }
-            else if (Stopwatch.GetElapsedTime(lastProgressAt) > timeout)
+            else if (poller.HasExpired)
             {
                 return ($"{name}: not compared yet, {why}", ExitCodes.Unavailable);
             }
 
-            await Task.Delay(_pollInterval, cancellation);
+            _ = await poller.NextAsync();
         }
     }
 

@@ -255,10 +255,10 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         string hint
     )
     {
-        var started = terminal.Time.GetTimestamp();
+        var poller = new Poller(context, _poll, timeout);
         while (LinkOf(await client.Sites.ListAsync(context.Cancellation), site)?.Waits is { } why)
         {
-            if (terminal.Time.GetElapsedTime(started) >= timeout)
+            if (!await poller.NextAsync())
             {
                 return context.Fail(
                     ExitCodes.Unavailable,
@@ -267,8 +267,6 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
                     hint
                 );
             }
-
-            await Task.Delay(_poll, terminal.Time, context.Cancellation);
         }
 
         return null;
@@ -285,7 +283,8 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
     {
         const string Hint =
             "The sites continue in the background. Repeat the command to wait, or see 'raftctl site list'.";
-        var (started, said) = (terminal.Time.GetTimestamp(), new HashSet<string>());
+        var poller = new Poller(context, _poll, context.TimeoutOr(_timeout));
+        var said = new HashSet<string>();
         context.Outcome = Outcome.Applied;
         try
         {
@@ -303,18 +302,16 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
                     );
                 }
 
-                var (state, elapsed) = (FailoverPlan.StateOf(now), terminal.Time.GetElapsedTime(started));
-                if (elapsed >= context.TimeoutOr(_timeout))
-                {
-                    return context.Fail(ExitCodes.OutcomeUnknown, "timeout", state, Hint);
-                }
-
-                if (elapsed >= _quietTime && !context.Json && said.Add(state))
+                var state = FailoverPlan.StateOf(now);
+                if (poller.Elapsed >= _quietTime && !poller.HasExpired && !context.Json && said.Add(state))
                 {
                     await terminal.Error.WriteLineAsync(RowText.Printable($"raftctl: {state}"));
                 }
 
-                await Task.Delay(_poll, terminal.Time, context.Cancellation);
+                if (!await poller.NextAsync())
+                {
+                    return context.Fail(ExitCodes.OutcomeUnknown, "timeout", state, Hint);
+                }
             }
 
             return null;

@@ -125,7 +125,7 @@ internal static class PlacementCommand
     {
         var terminal = context.Terminal;
         var time = context.Terminal.Time;
-        var begun = time.GetTimestamp();
+        var poller = new Poller(context, _pollInterval, context.TimeoutOr(TimeSpan.MaxValue));
         var reportedAt = time.GetTimestamp();
         var progress = new ProgressLine(terminal);
         var warned = new HashSet<string>();
@@ -135,10 +135,7 @@ internal static class PlacementCommand
         try
         {
             // Wait until all moves are done, or the rest are paused. The default timeout does not apply.
-            while (
-                placement is not ({ Settled: true } or { Paused: true, Moving: 0 })
-                && !(context.IsTimeoutSpecified && time.GetElapsedTime(begun) > context.Timeout)
-            )
+            while (placement is not ({ Settled: true } or { Paused: true, Moving: 0 }) && !poller.HasExpired)
             {
                 var moving = placement.Moving;
                 var waiting = placement.Waiting;
@@ -153,7 +150,7 @@ internal static class PlacementCommand
                     await ReportProgressAsync(terminal, progress, placement, warned);
                 }
 
-                await Task.Delay(_pollInterval, time, context.Cancellation);
+                _ = await poller.NextAsync();
                 placement = await client.Tables.GetPlacementAsync(placement.Table, context.Cancellation);
             }
 

@@ -32,7 +32,7 @@ internal static class ReplicasCommand
                     var replicas = first;
                     if (Differ(first.Copies, static replica => replica.Hash))
                     {
-                        await Task.Delay(_settling, terminal.Time, context.Cancellation);
+                        await context.DelayAsync(_settling);
                         replicas = await client.Tables.GetCopiesAsync(table, context.Cancellation);
                     }
 

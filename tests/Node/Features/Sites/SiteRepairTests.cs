@@ -284,7 +284,7 @@ public sealed class SiteRepairTests
 
     private static async Task<(int, string)> CompareAsync(TestNode site)
     {
-        var prompt = new Prompt { Endpoints = site.Self.Url.ToString() };
+        var prompt = new Prompt { Endpoints = site.Self.Url.ToString(), Clock = TimeProvider.System };
         return (await prompt.RunAsync("site", "compare"), (prompt.Out + prompt.Error).Trim());
     }
 
