@@ -92,6 +92,12 @@ internal static partial class BenchCommand
                     _ => throw new FormatException($"no node is called '{name}': leader, follower"),
                 }
         );
+        var roundTrips = List(
+            "--round-trips",
+            "Milliseconds between any two nodes, as in three zones; needs root. 0 alone uses the loopback.",
+            "0",
+            text => Number(text, 0, 100)
+        );
         var keySize = Number("--key-size", "Bytes in a key.", 32, 12, 120);
         var valueSize = Number("--value-size", "Bytes in a value.", 256, 1, 16_000);
         var keys = Number("--keys", "How many rows.", 1_000_000, WorkNames.TransactionKeys, 10_000_000);
@@ -125,6 +131,7 @@ internal static partial class BenchCommand
             connections,
             works,
             vias,
+            roundTrips,
             keySize,
             valueSize,
             keys,
@@ -172,6 +179,7 @@ internal static partial class BenchCommand
                             Connections = parsed.GetValue(connections),
                             Works = parsed.GetRequiredValue(works),
                             Vias = parsed.GetRequiredValue(vias),
+                            RoundTrips = parsed.GetRequiredValue(roundTrips),
                             KeySize = parsed.GetValue(keySize),
                             ValueSize = parsed.GetValue(valueSize),
                             Keys = parsed.GetValue(keys),

@@ -32,6 +32,9 @@ internal sealed record BenchOptions
     /// <summary>Which nodes get the requests.</summary>
     public required IReadOnlyList<Via> Vias { get; init; }
 
+    /// <summary>The milliseconds between any two nodes, case by case; 0 alone runs them on the loopback.</summary>
+    public required IReadOnlyList<int> RoundTrips { get; init; }
+
     /// <summary>Bytes in a key: 12 to 1,024.</summary>
     public required int KeySize { get; init; }
 

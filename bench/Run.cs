@@ -1,5 +1,6 @@
 using System.Net;
 using RaftCluster.Bench.Load;
+using RaftCluster.Bench.Regions;
 using RaftCluster.Bench.Report;
 using RaftCluster.Bench.Servers;
 using RaftCluster.Bench.Wire;
@@ -12,9 +13,16 @@ namespace RaftCluster.Bench;
 /// <param name="options">What to measure.</param>
 internal sealed class Run(BenchOptions options)
 {
+    private const int ZoneMegabits = 10_000;
+
+    /// <summary>A node goes by its quickest call within this time.</summary>
+    private static readonly TimeSpan _distanceLearned = TimeSpan.FromSeconds(4);
+
     private readonly Rows _rows = new(options.Keys, options.KeySize, options.ValueSize);
     private readonly List<Measurement> _measurements = [];
     private readonly IDialect _etcd = options.EtcdApi == "json" ? Dialects.EtcdJson : Dialects.EtcdGrpc;
+
+    private bool HasZones => options.RoundTrips is not [0];
 
     /// <summary>Measures and reports.</summary>
     /// <returns>The process's exit code: 0, or 1 when there were errors.</returns>
@@ -38,8 +46,12 @@ internal sealed class Run(BenchOptions options)
             }
         }
 
-        var summaries = Summary.Of(_measurements);
-        Console.WriteLine(Table.Markdown(summaries));
+        foreach (var distance in _measurements.GroupBy(measured => measured.RoundTripMilliseconds))
+        {
+            Console.Write(HasZones ? $"Three zones, with a round trip of {distance.Key} ms:\n\n" : "");
+            Console.WriteLine(Table.Markdown(Summary.Of(distance)));
+        }
+
         if (options.Output is { } path)
         {
             new JsonReport(
@@ -53,7 +65,7 @@ internal sealed class Run(BenchOptions options)
             ).Write(path);
         }
 
-        return summaries.Any(summary => summary.Errors > 0) ? 1 : 0;
+        return _measurements.Any(measured => measured.Errors > 0) ? 1 : 0;
     }
 
     private async Task CeilingAsync(CancellationToken stop)
@@ -83,17 +95,33 @@ internal sealed class Run(BenchOptions options)
         Console.WriteLine(Table.Markdown(Summary.Of(ceilings)));
     }
 
+    private static Links Zones(int roundTrip) =>
+        new([roundTrip, roundTrip, roundTrip], ZoneMegabits, LossPerThousand: 0);
+
     private async Task ProductsAsync(CancellationToken stop)
     {
+        await using var network = new PacketNetwork(Zones(options.RoundTrips[0]));
+        if (HasZones)
+        {
+            await network.StartAsync(stop);
+        }
+
+        Func<int, ServerHost> hostOf = HasZones ? network.HostOf : static _ => ServerHost.Loopback;
+        string[] nodeOptions = HasZones ? ["--insecure"] : [];
         var products = new List<IServers>();
         try
         {
             if (options.Against is "raft" or "both")
             {
                 products.Add(
-                    new RaftServers(options.Program ?? Repository.Node(), Path.Combine(options.Folder, "raft"))
+                    new RaftServers(
+                        options.Program ?? Repository.Node(),
+                        Path.Combine(options.Folder, "raft"),
+                        nodeOptions
+                    )
                     {
                         Dialect = options.Api,
+                        HostOf = hostOf,
                     }
                 );
             }
@@ -101,9 +129,10 @@ internal sealed class Run(BenchOptions options)
             products.AddRange(
                 options.Beside.Select(
                     (program, at) =>
-                        new RaftServers(program, Path.Combine(options.Folder, $"beside-{at + 1}"))
+                        new RaftServers(program, Path.Combine(options.Folder, $"beside-{at + 1}"), nodeOptions)
                         {
                             Dialect = options.Api,
+                            HostOf = hostOf,
                             Name = $"beside-{at + 1}",
                         }
                 )
@@ -111,7 +140,12 @@ internal sealed class Run(BenchOptions options)
             if (options.Against is "etcd" or "both")
             {
                 Console.WriteLine($"etcd is version {EtcdServers.VersionOf(options.EtcdProgram)}.");
-                products.Add(new EtcdServers(options.EtcdProgram, Path.Combine(options.Folder, "etcd"), _etcd));
+                products.Add(
+                    new EtcdServers(options.EtcdProgram, Path.Combine(options.Folder, "etcd"), _etcd)
+                    {
+                        HostOf = hostOf,
+                    }
+                );
             }
 
             foreach (var product in products)
@@ -126,9 +160,14 @@ internal sealed class Run(BenchOptions options)
                 }
             }
 
-            for (var repeat = 1; repeat <= options.Repeats; repeat++)
+            foreach (var roundTrip in options.RoundTrips)
             {
-                await RepeatAsync(products, repeat, stop);
+                network.Links = Zones(roundTrip);
+                await Task.Delay(HasZones ? _distanceLearned : TimeSpan.Zero, stop);
+                for (var repeat = 1; repeat <= options.Repeats; repeat++)
+                {
+                    await RepeatAsync(products, roundTrip, repeat, stop);
+                }
             }
         }
         finally
@@ -140,7 +179,7 @@ internal sealed class Run(BenchOptions options)
         }
     }
 
-    private async Task RepeatAsync(List<IServers> products, int repeat, CancellationToken stop)
+    private async Task RepeatAsync(List<IServers> products, int roundTrip, int repeat, CancellationToken stop)
     {
         foreach (var work in options.Works)
         {
@@ -153,7 +192,7 @@ internal sealed class Run(BenchOptions options)
                     {
                         var idle = products.Where(other => other != product).SelectMany(other => other.ProcessIds);
                         var measured = await RoundAsync(product, work, via, clients, repeat, [.. idle], stop);
-                        _measurements.Add(measured);
+                        _measurements.Add(measured with { RoundTripMilliseconds = roundTrip });
                         Console.Error.WriteLine(
                             $"{repeat}/{options.Repeats} {product.Name} {measured.Work} via {measured.Via} {clients} "
                                 + $"clients: {measured.OperationsPerSecond:N0}/s, {measured.Errors} errors"

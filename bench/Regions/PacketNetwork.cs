@@ -11,7 +11,7 @@ namespace RaftCluster.Bench.Regions;
 /// <summary>
 /// Gives each node a network namespace with a TUN device, and forwards the IP packets between them. It delays, limits
 /// and drops those between two nodes, so the kernel's TCP meets a long link even where the kernel has no netem. This
-/// process is a client in every region: its own packets pass at once.
+/// process is a client in every region: a veth pair connects it to each node, so its packets cost no forwarding.
 /// </summary>
 internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
 {
@@ -29,7 +29,7 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
     private readonly List<FileStream> _devices = [];
     private readonly List<Process> _namespaces = [];
 
-    private long[,] _bytes = new long[Client + 1, Client + 1];
+    private long[,] _bytes = new long[Links.Nodes, Links.Nodes];
 
     // The packets on their way, by the timestamp of their arrival. It is also the lock of the fields below.
     private readonly PriorityQueue<(int To, byte[] Packet), (long Arrives, long Order)> _inFlight = new();
@@ -37,11 +37,14 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
     private long _sent;
     private bool _isDisposed;
 
+    /// <summary>The links between the nodes. They may change while the nodes run.</summary>
+    public Links Links { get; set; } = links;
+
     /// <summary>Whether packets between nodes pass at once too, to prepare a measurement quickly.</summary>
     public bool IsBypassed { get; set; }
 
-    /// <summary>The bytes that each host has sent to each other since the last call.</summary>
-    public long[,] TakeBytes() => Interlocked.Exchange(ref _bytes, new long[Client + 1, Client + 1]);
+    /// <summary>The bytes that each node has sent to each other since the last call.</summary>
+    public long[,] TakeBytes() => Interlocked.Exchange(ref _bytes, new long[Links.Nodes, Links.Nodes]);
 
     /// <summary>Where a node runs, by its number from 0.</summary>
     public ServerHost HostOf(int node) =>
@@ -59,29 +62,32 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
             throw new IOException("this needs root on Linux, for network namespaces");
         }
 
-        for (var host = 0; host <= Client; host++)
+        for (var node = 0; node < Links.Nodes; node++)
         {
-            var device = DeviceOf(host);
+            var device = DeviceOf(node);
             _devices.Add(new FileStream(OpenDevice(device), FileAccess.ReadWrite, bufferSize: 0));
-            if (host != Client)
-            {
-                // The namespace lasts as long as this process holds the pipe to cat.
-                var start = new ProcessStartInfo("unshare", ["--net", "sh", "-c", "echo && exec cat"])
-                {
-                    RedirectStandardInput = true,
-                    RedirectStandardOutput = true,
-                };
-                _namespaces.Add(Process.Start(start)!);
-                _ = await _namespaces[host].StandardOutput.ReadLineAsync(stop);
-                await IpAsync(Client, $"link set {device} netns {ProcessIdOf(host)}", stop);
-                await IpAsync(host, "link set lo up", stop);
-            }
 
-            await IpAsync(host, $"address add {HostOf(host).Address}/24 dev {device}", stop);
-            await IpAsync(host, $"link set {device} txqueuelen 10000 up", stop);
+            // The namespace lasts as long as this process holds the pipe to cat.
+            var start = new ProcessStartInfo("unshare", ["--net", "sh", "-c", "echo && exec cat"])
+            {
+                RedirectStandardInput = true,
+                RedirectStandardOutput = true,
+            };
+            _namespaces.Add(Process.Start(start)!);
+            _ = await _namespaces[node].StandardOutput.ReadLineAsync(stop);
+            var (address, client) = (HostOf(node).Address, HostOf(Client).Address);
+            await IpAsync(Client, $"link set {device} netns {ProcessIdOf(node)}", stop);
+            await IpAsync(node, "link set lo up", stop);
+            await IpAsync(node, $"address add {address}/24 dev {device}", stop);
+            await IpAsync(node, $"link set {device} txqueuelen 10000 up", stop);
+
+            await IpAsync(Client, $"link add {device} up type veth peer name client netns {ProcessIdOf(node)}", stop);
+            await IpAsync(Client, $"address add {client} peer {address} dev {device}", stop);
+            await IpAsync(node, "link set client up", stop);
+            await IpAsync(node, $"route add {client} dev client src {address}", stop);
         }
 
-        foreach (var host in Enumerable.Range(0, Client + 1))
+        foreach (var host in Enumerable.Range(0, Links.Nodes))
         {
             new Thread(() => Forward(host)) { IsBackground = true }.Start();
         }
@@ -129,6 +135,9 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
     [LibraryImport("libc", EntryPoint = "ioctl", SetLastError = true)]
     private static partial int Control(SafeFileHandle device, nuint request, [In, Out] byte[] argument);
 
+    [LibraryImport("libc", EntryPoint = "usleep")]
+    private static partial int Sleep(uint microseconds);
+
     private static long Ticks(double milliseconds) => (long)(milliseconds * Stopwatch.Frequency / 1000);
 
     private string ProcessIdOf(int node) => _namespaces[node].Id.ToString(CultureInfo.InvariantCulture);
@@ -153,17 +162,17 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
             {
                 var packet = buffer[.._devices[from].Read(buffer)];
                 var isIPv4 = packet.Length > DestinationAt && packet[0] >> 4 == 4;
-                if (!isIPv4 || packet[DestinationAt] - 1 is not (>= 0 and <= Client and var to))
+                if (!isIPv4 || packet[DestinationAt] - 1 is not (>= 0 and < Links.Nodes and var to))
                 {
                     continue;
                 }
 
                 _bytes[from, to] += packet.Length;
-                if (IsBypassed || from == Client || to == Client)
+                if (IsBypassed)
                 {
                     Deliver(to, packet);
                 }
-                else if (Random.Shared.Next(1000) >= links.LossPerThousand)
+                else if (Random.Shared.Next(1000) >= Links.LossPerThousand)
                 {
                     Send(from, to, packet);
                 }
@@ -186,8 +195,8 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
                 return;
             }
 
-            _busyUntil[from, to] = leaves + Ticks(links.TimeFor(packet.Length));
-            _inFlight.Enqueue((to, packet), (_busyUntil[from, to] + Ticks(links.Between(from, to) / 2.0), _sent++));
+            _busyUntil[from, to] = leaves + Ticks(Links.TimeFor(packet.Length));
+            _inFlight.Enqueue((to, packet), (_busyUntil[from, to] + Ticks(Links.Between(from, to) / 2.0), _sent++));
             Monitor.Pulse(_inFlight);
         }
     }
@@ -202,25 +211,37 @@ internal sealed partial class PacketNetwork(Links links) : IAsyncDisposable
 
     private (int To, byte[] Packet)? TakeDue()
     {
-        lock (_inFlight)
+        while (true)
         {
-            while (!_isDisposed)
+            TimeSpan left;
+            lock (_inFlight)
             {
+                if (_isDisposed)
+                {
+                    return null;
+                }
+
                 if (!_inFlight.TryPeek(out _, out var next))
                 {
                     Monitor.Wait(_inFlight);
+                    continue;
                 }
-                else if (Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), next.Arrives) is { Ticks: > 0 } left)
-                {
-                    Monitor.Wait(_inFlight, (int)Math.Ceiling(left.TotalMilliseconds));
-                }
-                else
+
+                left = Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), next.Arrives);
+                if (left <= TimeSpan.Zero)
                 {
                     return _inFlight.Dequeue();
                 }
+
+                if (left.TotalMilliseconds >= 1)
+                {
+                    Monitor.Wait(_inFlight, (int)left.TotalMilliseconds);
+                    continue;
+                }
             }
 
-            return null;
+            // A monitor waits for whole milliseconds, which would double a round trip of 1 ms.
+            _ = Sleep((uint)left.TotalMicroseconds);
         }
     }
 

@@ -35,6 +35,9 @@ internal sealed record Measurement(
     double OtherProcessors
 )
 {
+    /// <summary>The round trip that was added between any two nodes.</summary>
+    public int RoundTripMilliseconds { get; init; }
+
     /// <summary>Makes it of a round's result and the processor time used meanwhile.</summary>
     public static Measurement Of(
         Servers.IServers servers,
