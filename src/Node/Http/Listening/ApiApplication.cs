@@ -46,10 +46,19 @@ internal sealed class ApiApplication(RequestHandler handler, ListeningSocket soc
             context.Http.Response.Headers.Connection = "close";
         }
 
-        return handler(context.Http, context.LacksSlot);
+        return context.Turn?.TryContinue() == false
+            ? HandleInNextTurnAsync(context)
+            : handler(context.Http, context.LacksSlot);
     }
 
     public void DisposeContext(ServedContext context, Exception? exception) => context.End();
+
+    private async Task HandleInNextTurnAsync(ServedContext context)
+    {
+        await Task.Yield();
+        context.Turn!.Resume();
+        await handler(context.Http, context.LacksSlot);
+    }
 }
 
 /// <summary>The context that a connection's successive requests reuse.</summary>
@@ -60,6 +69,9 @@ internal sealed class ServedContext(IFeatureCollection features)
     private readonly IHttp2StreamIdFeature? _stream = features.Get<IHttp2StreamIdFeature>();
 
     public DefaultHttpContext Http { get; } = new(features);
+
+    /// <summary>Null in HTTP/2, whose requests Kestrel queues for the thread pool one by one.</summary>
+    public ConnectionTurn? Turn { get; } = features.Get<IHttp2StreamIdFeature>() is null ? new() : null;
 
     /// <summary>
     /// Whether the request must reserve resources before it may run. Either its connection has more concurrent requests

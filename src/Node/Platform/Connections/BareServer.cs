@@ -17,7 +17,7 @@ internal static class BareServer
     /// <summary>
     /// Creates a socket transport with inline scheduling. A request goes from the socket to the log, and its response
     /// back, without changing threads: each change costs a wake-up, and on busy processors a wait. This is safe because
-    /// no handler blocks its thread.
+    /// no handler blocks its thread, and no client keeps one (<see cref="ConnectionTurn"/>).
     /// </summary>
     public static SocketTransportFactory CreateSocketTransport(
         ILoggerFactory logging,
