@@ -85,14 +85,41 @@ public sealed class BackgroundTasksTests
     }
 
     [Fact]
+    public async Task Disposal_waits_for_every_loop_and_may_be_repeated()
+    {
+        var cleanUp = new TaskCompletionSource();
+        var loops = new BackgroundLoops()
+            .Start("slow", OnFailure.Log, _ => cleanUp.Task)
+            .Start("quick", OnFailure.Log, stop => Task.Delay(Timeout.Infinite, stop));
+
+        var disposals = Task.WhenAll(loops.DisposeAsync().AsTask(), loops.DisposeAsync().AsTask());
+
+        Assert.False(disposals.IsCompleted);
+        cleanUp.SetResult();
+        await disposals;
+        await loops.DisposeAsync();
+        Assert.True(loops.Token.IsCancellationRequested);
+    }
+
+    [Fact]
     public async Task Work_of_a_leader_restarts_within_its_term()
     {
         await using var node = await TestNode.LeaderAsync();
         using var tasks = new TestTasks();
-        using var stop = new CancellationTokenSource();
+        var restarted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var terms = new List<long>();
 
-        await WhileLeading.RunAsync("work", node.Consensus, Serve, failed => Assert.Fail(failed.Message), stop.Token);
+        await using (
+            new BackgroundLoops().StartWhileLeading(
+                "work",
+                node.Consensus,
+                Serve,
+                failed => Assert.Fail(failed.Message)
+            )
+        )
+        {
+            await restarted.Task;
+        }
 
         Assert.Equal([terms[0], terms[0]], terms);
         Assert.Single(tasks.Failures);
@@ -100,7 +127,9 @@ public sealed class BackgroundTasksTests
         Task Serve(long term, CancellationToken over)
         {
             terms.Add(term);
-            return terms.Count == 1 ? throw new InsufficientMemoryException() : stop.CancelAsync();
+            return terms.Count == 1
+                ? throw new InsufficientMemoryException()
+                : Task.FromResult(restarted.TrySetResult());
         }
     }
 

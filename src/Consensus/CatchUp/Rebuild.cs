@@ -39,11 +39,10 @@ internal sealed partial class Rebuild(
     private const long LossUnknown = long.MaxValue;
 
     private readonly TaskCompletionSource _termKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly BackgroundLoops _loops = new();
     private volatile bool _isComplete = storage.RebuildReason is null;
     private volatile bool _isNew = storage.IsNew;
     private long _lostUpTo = storage.RebuildReason is null && !storage.IsNew ? NothingLost : LossUnknown;
-    private Task _running = Task.CompletedTask;
 
     /// <summary>Whether the rebuild is complete or was not needed: this node has all that it acknowledged.</summary>
     public bool IsComplete => _isComplete;
@@ -97,19 +96,11 @@ internal sealed partial class Rebuild(
                 _termKnown.TrySetResult();
             }
 
-            _running = BackgroundTasks.WatchAsync(
-                "rebuild",
-                OnFailure.EndNode,
-                RunAsync(RebuildAsync, _stopping.Token)
-            );
+            Run(RebuildAsync);
         }
         else if (_isNew)
         {
-            _running = BackgroundTasks.WatchAsync(
-                "rebuild",
-                OnFailure.EndNode,
-                RunAsync(CatchUpAsNewNodeAsync, _stopping.Token)
-            );
+            Run(CatchUpAsNewNodeAsync);
         }
     }
 
@@ -128,12 +119,10 @@ internal sealed partial class Rebuild(
         }
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
-    }
+    public ValueTask DisposeAsync() => _loops.DisposeAsync();
+
+    private void Run(Func<CancellationToken, Task> catchUp) =>
+        _loops.Add(BackgroundTasks.WatchAsync("rebuild", OnFailure.EndNode, RunAsync(catchUp, _loops.Token)));
 
     private async Task RunAsync(Func<CancellationToken, Task> catchUp, CancellationToken token)
     {

@@ -6,19 +6,11 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// </summary>
 internal abstract class Background(string name) : IAsyncDisposable
 {
-    private readonly CancellationTokenSource _stopping = new();
-    private Task _running = Task.CompletedTask;
+    private readonly BackgroundLoops _loops = new();
 
-    public void Start() => _running = BackgroundTasks.RunAsync(name, OnFailure.EndNode, RunAsync, _stopping.Token);
+    public void Start() => _loops.Start(name, OnFailure.EndNode, RunAsync);
 
-    public async ValueTask DisposeAsync()
-    {
-        if (!_stopping.IsCancellationRequested)
-        {
-            await _stopping.CancelAsync();
-            await _running;
-        }
-    }
+    public ValueTask DisposeAsync() => _loops.DisposeAsync();
 
     protected abstract Task RunAsync(CancellationToken token);
 }

@@ -32,15 +32,13 @@ internal sealed partial class Scrubber(
     // The first pass comes early, or a node that restarts often would never make one.
     private static readonly TimeSpan _soon = TimeSpan.FromMinutes(10);
 
-    private readonly CancellationTokenSource _stopping = new();
-    private Task _running = Task.CompletedTask;
+    private readonly BackgroundLoops _loops = new();
     private volatile TaskCompletionSource _suspected = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Returns the store of leaderless tables; null until there is one.</summary>
     public Func<ILoggedStore?>? OtherStore { get; set; }
 
-    public void Start() =>
-        _running = BackgroundTasks.RunAsync("scrub", OnFailure.Restart, _ => RunAsync(), _stopping.Token);
+    public void Start() => _loops.Start("scrub", OnFailure.Restart, _ => RunAsync());
 
     /// <summary>Alerts, and starts a pass even if scrubbing is off. That pass decides what follows.</summary>
     public void Suspect(StorageException corruption)
@@ -75,12 +73,7 @@ internal sealed partial class Scrubber(
         return true;
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
-    }
+    public ValueTask DisposeAsync() => _loops.DisposeAsync();
 
     private async Task RunAsync()
     {
@@ -91,9 +84,9 @@ internal sealed partial class Scrubber(
             // Nodes that have started together must not find their damage, and leave, together.
             var wait = (pause * (1 - (Random.Shared.NextDouble() / 2))) ?? Timeout.InfiniteTimeSpan;
             await _suspected
-                .Task.WaitAsync(wait, time, _stopping.Token)
+                .Task.WaitAsync(wait, time, _loops.Token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            _stopping.Token.ThrowIfCancellationRequested();
+            _loops.Token.ThrowIfCancellationRequested();
             _suspected = new(TaskCreationOptions.RunContinuationsAsynchronously);
             await RunPassAsync();
         }
@@ -137,7 +130,7 @@ internal sealed partial class Scrubber(
     /// <summary>Whether there is a leader, and a majority of the voters responds without this node.</summary>
     private async Task<bool> IsDispensableAsync()
     {
-        var token = _stopping.Token;
+        var token = _loops.Token;
         var responses = await Task.WhenAll(core.Peers.Others.Select(one => VoterReach.RespondsAsync(one.Link!, token)));
 
         // Only the leader knows which nodes are being rebuilt.
@@ -160,7 +153,7 @@ internal sealed partial class Scrubber(
                 return failure ?? await ConfirmAsync(store.VerifyPersisted);
             }
 
-            await Task.Delay(_stepPause, time, _stopping.Token);
+            await Task.Delay(_stepPause, time, _loops.Token);
         }
     }
 
@@ -189,7 +182,7 @@ internal sealed partial class Scrubber(
         var ends = new Dictionary<string, long>();
         foreach (var finding in LogInspector.Read(folder))
         {
-            _stopping.Token.ThrowIfCancellationRequested();
+            _loops.Token.ThrowIfCancellationRequested();
             switch (finding)
             {
                 case LogFinding.Damaged(var file, var offset, var what):
@@ -226,7 +219,7 @@ internal sealed partial class Scrubber(
         {
             try
             {
-                await OwnThread.RunAsync(check, _stopping.Token);
+                await OwnThread.RunAsync(check, _loops.Token);
                 return null;
             }
             catch (LogDamageException now)
@@ -247,7 +240,7 @@ internal sealed partial class Scrubber(
                 (repeats, last) = (failed.Message == last?.Message ? repeats + 1 : 1, failed);
             }
 
-            await Task.Delay(_retryPause, time, _stopping.Token);
+            await Task.Delay(_retryPause, time, _loops.Token);
         }
 
         var code = last is StorageException store ? StorageFaults.ExitCodeOf(store.Fault) : LogFaults.CodeOf(last!);

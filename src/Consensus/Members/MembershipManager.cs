@@ -29,61 +29,43 @@ internal sealed partial class MembershipManager(
 {
     private const long FirstLogIndex = 1;
 
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly BackgroundLoops _loops = new();
 
     // For each learner that is close behind: the timestamp since which it is, and the log's last index at that moment.
     private readonly Dictionary<string, (long At, long Last)> _caughtUpSince = new(StringComparer.Ordinal);
     private readonly ZonePreference _zones = new(rules, time);
-    private Task _running = Task.CompletedTask;
 
-    public void Start() =>
-        _running = Task.WhenAll(
-            BackgroundTasks.RunAsync("membership", OnFailure.EndNode, _ => RunAsync(), _stopping.Token),
-            BackgroundTasks.RunAsync(
-                "first state version",
-                OnFailure.EndNode,
-                _ => InitializeVersionEarlyAsync(),
-                _stopping.Token
-            )
-        );
-
-    public async ValueTask DisposeAsync()
+    public void Start()
     {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
+        _loops.Start("membership", OnFailure.EndNode, _ => RunAsync());
+        _loops.Start("first state version", OnFailure.EndNode, _ => InitializeVersionEarlyAsync());
     }
+
+    public ValueTask DisposeAsync() => _loops.DisposeAsync();
 
     private async Task RunAsync()
     {
         // These checks need a precision of seconds only, and an idle node should do little.
         var pause = SharedTimer.RoundDown(options.HeartbeatInterval * 3);
-        try
+        while (true)
         {
-            while (true)
-            {
-                await SharedTimer.DelayAsync(pause, time, _stopping.Token);
+            await SharedTimer.DelayAsync(pause, time, _loops.Token);
 
-                // The connection to a removed member stays open for a while, so that it learns of its removal.
-                notices.Refresh();
-                if (leads())
-                {
-                    await InitializeVersionAsync();
-                    await PromoteAsync();
-                    await ReplaceAsync();
-                    await ForgetReplicaAsync();
-                    await handOver.CheckAsync(changes.View, _stopping.Token);
-                }
-                else
-                {
-                    _caughtUpSince.Clear();
-                    _zones.Reset();
-                }
+            // The connection to a removed member stays open for a while, so that it learns of its removal.
+            notices.Refresh();
+            if (leads())
+            {
+                await InitializeVersionAsync();
+                await PromoteAsync();
+                await ReplaceAsync();
+                await ForgetReplicaAsync();
+                await handOver.CheckAsync(changes.View, _loops.Token);
             }
-        }
-        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
-        {
-            // The node is stopping.
+            else
+            {
+                _caughtUpSince.Clear();
+                _zones.Reset();
+            }
         }
     }
 
@@ -93,17 +75,10 @@ internal sealed partial class MembershipManager(
     /// </summary>
     private async Task InitializeVersionEarlyAsync()
     {
-        try
+        if (versions.MayBeNew)
         {
-            if (versions.MayBeNew)
-            {
-                await progress.Applied.WaitAsync(FirstLogIndex, _stopping.Token);
-                await Task.Run(InitializeVersionAsync);
-            }
-        }
-        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
-        {
-            // The node is stopping.
+            await progress.Applied.WaitAsync(FirstLogIndex, _loops.Token);
+            await Task.Run(InitializeVersionAsync);
         }
     }
 
@@ -113,7 +88,7 @@ internal sealed partial class MembershipManager(
         // undecided, and gets it here after the last report. The common version is 0 until then.
         if (versions.MayBeNew || (versions.IsUndecided && changes.View.CommonStateVersion > 0))
         {
-            _ = await versions.InitializeAsync(_stopping.Token);
+            _ = await versions.InitializeAsync(_loops.Token);
         }
     }
 
@@ -133,7 +108,7 @@ internal sealed partial class MembershipManager(
             // Promote one learner at a time. Even after a rejection, the next attempt waits the full period again.
             _caughtUpSince.Remove(learner.Id);
             _zones.RecordAttempt(learner.Id);
-            using var expiry = new TimeLimit(options.ElectionTimeout * 4, time, _stopping.Token);
+            using var expiry = new TimeLimit(options.ElectionTimeout * 4, time, _loops.Token);
             var promotion = new MemberChange.Alter(learner.Id) { Role = MemberRole.Voter };
             var response = await changes.ChangeAsync(promotion, expiry.Token);
             if (response is MembershipResponse.Rejected rejected)
@@ -176,7 +151,7 @@ internal sealed partial class MembershipManager(
             _zones.RecordAttempt(step.Id);
         }
 
-        using var expiry = new TimeLimit(options.ElectionTimeout * 8, time, _stopping.Token);
+        using var expiry = new TimeLimit(options.ElectionTimeout * 8, time, _loops.Token);
         replacements.Record(view, step, await changes.ChangeAsync(step, expiry.Token));
     }
 
@@ -191,7 +166,7 @@ internal sealed partial class MembershipManager(
             return;
         }
 
-        using var expiry = new TimeLimit(options.ElectionTimeout * 4, time, _stopping.Token);
+        using var expiry = new TimeLimit(options.ElectionTimeout * 4, time, _loops.Token);
         if (await changes.ChangeAsync(new MemberChange.Remove(silent.Id), expiry.Token) is MembershipResponse.Done)
         {
             Log.Forgot(logger, silent.Id);

@@ -24,8 +24,7 @@ internal sealed partial class LogCompactor(
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
 
-    private readonly CancellationTokenSource _stopping = new();
-    private Task _running = Task.CompletedTask;
+    private readonly BackgroundLoops _loops = new();
     private long _snapshotIndex = machine.Persisted.Index;
     private long _snapshotAt = time.GetTimestamp();
 
@@ -33,14 +32,11 @@ internal sealed partial class LogCompactor(
     private long _keptAnyway;
     private long _droppedBefore;
 
-    public void Start() =>
-        _running = BackgroundTasks.RunAsync("log compaction", OnFailure.EndNode, _ => RunAsync(), _stopping.Token);
+    public void Start() => _loops.Start("log compaction", OnFailure.EndNode, _ => RunAsync());
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
+        await _loops.DisposeAsync();
 
         // If the next start can't read the rows, this shows which changes of members were committed.
         var applied = machine.Applied;
@@ -53,7 +49,7 @@ internal sealed partial class LogCompactor(
         {
             while (true)
             {
-                await SharedTimer.DelayAsync(_pollInterval, time, _stopping.Token);
+                await SharedTimer.DelayAsync(_pollInterval, time, _loops.Token);
                 var applied = machine.Applied;
 
                 // The newest rows may be only in memory, so after a crash this marker is what shows that their entries
@@ -69,10 +65,6 @@ internal sealed partial class LogCompactor(
                     Truncate();
                 }
             }
-        }
-        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
-        {
-            // The node is stopping.
         }
         catch (StorageException failed)
         {

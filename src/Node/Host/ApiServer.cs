@@ -1,5 +1,4 @@
 using RaftCluster.Node.Core.Changes;
-using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Http.Listening;
 
 namespace RaftCluster.Node.Host;
@@ -14,7 +13,7 @@ namespace RaftCluster.Node.Host;
 internal sealed class ApiServer(
     Http.HttpServices api,
     ApiListener? listener,
-    FreshnessRefresher freshness,
+    IAsyncDisposable freshness,
     CancellationTokenSource ending
 ) : IAsyncDisposable
 {

@@ -28,8 +28,7 @@ internal sealed partial class FileWatch : IAsyncDisposable
     private readonly ConsensusMeasures _measures;
     private readonly TimeProvider _time;
     private readonly ILogger _log;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
+    private readonly BackgroundLoops _loops = new();
     private readonly HashSet<string> _reported = [];
     private readonly TaskCompletionSource _fileIsBack = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private long _lostAt;
@@ -52,23 +51,13 @@ internal sealed partial class FileWatch : IAsyncDisposable
         Try(ListGivenUpFiles);
 
         // A hung disk blocks the thread, so it is not one of the pool's.
-        _running = BackgroundTasks.RunAsync(
-            "file watch",
-            OnFailure.Restart,
-            token => OwnThread.RunAsync(Run, token),
-            _stopping.Token
-        );
+        _loops.Start("file watch", OnFailure.Restart, token => OwnThread.RunAsync(Run, token));
     }
 
     /// <summary>Completes when somebody has changed the files that a node without a leader has given up.</summary>
     public Task FileIsBack => _fileIsBack.Task;
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
-    }
+    public ValueTask DisposeAsync() => _loops.DisposeAsync();
 
     private static void ExitIf(bool isDisplaced, string path)
     {
@@ -115,7 +104,7 @@ internal sealed partial class FileWatch : IAsyncDisposable
     {
         for (var isLast = false; !isLast; )
         {
-            isLast = _stopping.Token.WaitHandle.WaitOne(_period);
+            isLast = _loops.Token.WaitHandle.WaitOne(_period);
             Check(_leaderless() is { } other ? [_storage, other] : [_storage]);
         }
     }

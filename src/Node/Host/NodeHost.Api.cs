@@ -145,7 +145,7 @@ internal sealed partial class NodeHost
                 feature.Start();
             }
 
-            return new ApiServer(api, listener, new FreshnessRefresher(gate, freshness, time), ending);
+            return new ApiServer(api, listener, FreshnessRefresher.Start(gate, freshness, time), ending);
         }
         catch
         {

@@ -244,10 +244,10 @@ internal sealed partial class NodeHost(
             }
 
             leases.Start();
-            await using var tokens = new TokenSweep(api.Node);
+            await using var tokens = TokenSweep.Start(api.Node);
             await using var indexes = new IndexBuilder(api.Node);
             indexes.Start();
-            await using var issuerKeys = new KeyRefreshLoop(api.Node);
+            await using var issuerKeys = KeyRefreshLoop.Start(api.Node);
             await using var retention = new HistoryRetention(
                 new RetentionPolicy(options.KeepHistory, options.KeepRevisions),
                 api.Node.HistoryHolders,

@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.Node.Tasks;
 internal sealed partial class DeclaredTasks
 {
     // These pass on the names that their own callers state.
-    private static readonly string[] _relays = ["WhileLeading.cs", "Background.cs"];
+    private static readonly string[] _relays = ["WhileLeading.cs", "Background.cs", "BackgroundLoops.cs"];
 
     private DeclaredTasks() { }
 
@@ -52,7 +52,7 @@ internal sealed partial class DeclaredTasks
             _ => by.Contains("Job", StringComparison.Ordinal) ? OnFailure.Log : OnFailure.Restart,
         };
         Assert.True(All.TryAdd(name, outcome) || All[name] == outcome, $"the task '{name}' has two outcomes");
-        if (by.StartsWith("WhileLeading", StringComparison.Ordinal))
+        if (by.EndsWith("WhileLeading", StringComparison.Ordinal))
         {
             All[$"{name}: terms"] = OnFailure.Restart;
         }
@@ -60,7 +60,7 @@ internal sealed partial class DeclaredTasks
 
     [GeneratedRegex(
         """
-            (?<by>BackgroundTasks\s*\.\w+|WhileLeading\s*\.RunAsync|:\ Background)\(\s*
+            (?<by>BackgroundTasks\s*\.\w+|(_loops|BackgroundLoops\(\))\s*\.Start\w*|:\ Background)\(\s*
             (\$?"(?<name>[^"]+)"(,\s*OnFailure\.(?<then>\w+))?)?
             """,
         RegexOptions.IgnorePatternWhitespace

@@ -69,7 +69,7 @@ public sealed partial class BackgroundTaskLintTests
 
     [GeneratedRegex(
         """
-            (?<![\w.])(?<field>_\w*)(\[[^\]]*\])?\s(\?\?)?=\s+(?!BackgroundTasks\.|WhileLeading\.)
+            (?<![\w.])(?<field>_\w*)(\[[^\]]*\])?\s(\?\?)?=\s+(?!BackgroundTasks\.)
             (Task\.(Run|Delay|Factory)|[\w.]*(?<!Cancel)Async\()
             |\.ContinueWith\(|\basync\svoid\b
             """,

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Api;
 /// Removes expired tokens while this node leads. The most recently expired ones stay for a day, so that their users get
 /// the error "expired" rather than "unknown".
 /// </summary>
-internal sealed class TokenSweep : IAsyncDisposable
+internal static class TokenSweep
 {
     /// <summary>How many expired tokens stay at most.</summary>
     public const int MaximumRetained = 100;
@@ -17,16 +17,12 @@ internal sealed class TokenSweep : IAsyncDisposable
     private static readonly TimeSpan _retention = TimeSpan.FromDays(1);
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(30);
 
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
-
-    public TokenSweep(NodeServices node) =>
-        _running = WhileLeading.RunAsync(
+    public static IAsyncDisposable Start(NodeServices node) =>
+        new BackgroundLoops().StartWhileLeading(
             "expired tokens",
             node.Consensus,
             (_, cancellation) => RunAsync(node, cancellation),
-            node.Consensus.Fail,
-            _stopping.Token
+            node.Consensus.Fail
         );
 
     /// <summary>
@@ -76,13 +72,6 @@ internal sealed class TokenSweep : IAsyncDisposable
                 return;
             }
         }
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
     }
 
     private static async Task RunAsync(NodeServices node, CancellationToken cancellation)

@@ -29,9 +29,8 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
 
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly BackgroundLoops _loops = new();
     private readonly ObjectFailures _failures = new("index", node.Time);
-    private Task _running = Task.CompletedTask;
 
     // The sweeps in progress, by the id of their index.
     private Dictionary<long, Sweep> _sweeps = [];
@@ -41,12 +40,11 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
     private readonly HashSet<long> _unsorted = [];
 
     public void Start() =>
-        _running = WhileLeading.RunAsync(
+        _loops.StartWhileLeading(
             "indexes",
             node.Consensus,
             (_, cancellation) => RunAsync(cancellation),
-            node.Consensus.Fail,
-            _stopping.Token
+            node.Consensus.Fail
         );
 
     /// <summary>Takes one step for each index that needs one.</summary>
@@ -82,10 +80,8 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _running;
+        await _loops.DisposeAsync();
         KeepBuilds([]);
-        _stopping.Dispose();
     }
 
     private static bool IsFull(int keys, long bytes) => keys >= KeysPerStep || bytes >= Operation.StepIndex.MaxBytes;

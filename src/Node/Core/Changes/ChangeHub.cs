@@ -25,7 +25,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private const long MaxBytesInBatch = 1 << 20;
 
     private readonly IConsensus _consensus;
-    private readonly CancellationTokenSource _stop = new();
+    private readonly BackgroundLoops _loops = new();
     private readonly Lock _gate = new();
 
     // The subscribed readers, indexed by what they want, and those of them that the current transaction concerns.
@@ -34,7 +34,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private readonly List<Subscriber> _toWake = [];
     private RenderedEvent.Renderer _renderer;
     private readonly FairQueue<string> _readPermits = new(Math.Max(1, Environment.ProcessorCount / 2));
-    private readonly Task _running;
 
     // Completes when a reader joins the idle hub.
     private TaskCompletionSource _joined = NewSignal();
@@ -75,12 +74,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         Dropped = new DroppedHistory(this);
 
         // After an exception its buffer may miss changes, and nothing more may be served from it.
-        _running = BackgroundTasks.RunAsync(
-            "change feed",
-            OnFailure.EndNode,
-            _ => Task.Run(RunAsync, CancellationToken.None),
-            _stop.Token
-        );
+        _loops.Start("change feed", OnFailure.EndNode, _ => Task.Run(RunAsync, CancellationToken.None));
     }
 
     public IStateMachine Store { get; }
@@ -106,7 +100,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     public int WaitingReaders => _readPermits.Waiting;
 
     /// <summary>Whether the node stops: all readers are to end.</summary>
-    public bool IsStopping => _stop.IsCancellationRequested;
+    public bool IsStopping => _loops.IsStopping;
 
     /// <summary>
     /// The maximum number of batches before readers are woken. Their events fill about half of the cache, so that they
@@ -157,7 +151,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
 
     public void Stop()
     {
-        _stop.Cancel();
+        _loops.Cancel();
         Subscriber[] all;
         lock (_gate)
         {
@@ -173,10 +167,9 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Stop();
-        await _running;
+        await _loops.DisposeAsync();
         Dropped.Dispose();
         _renderer.Dispose();
-        _stop.Dispose();
     }
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -189,8 +182,8 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             var ended = Time.GetTimestamp();
             while (true)
             {
-                await WaitForReaderAsync().WaitAsync(_stop.Token);
-                await _consensus.WaitForRevisionAsync(_lastMarked + 1, _stop.Token);
+                await WaitForReaderAsync().WaitAsync(_loops.Token);
+                await _consensus.WaitForRevisionAsync(_lastMarked + 1, _loops.Token);
                 var started = Time.GetTimestamp();
                 var hasMore = ReadBatch();
                 for (var batches = 1; hasMore && batches < MaxBatches; batches++)
@@ -209,13 +202,9 @@ internal sealed partial class ChangeHub : IAsyncDisposable
                 ended = Time.GetTimestamp();
                 if (delay > TimeSpan.Zero)
                 {
-                    await Task.Delay(delay, Time, _stop.Token);
+                    await Task.Delay(delay, Time, _loops.Token);
                 }
             }
-        }
-        catch (OperationCanceledException) when (_stop.IsCancellationRequested)
-        {
-            // The node is stopping.
         }
         catch (StorageException failed)
         {

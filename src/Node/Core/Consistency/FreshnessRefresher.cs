@@ -6,30 +6,15 @@ namespace RaftCluster.Node.Core.Consistency;
 /// Requests a read index when no read has done so lately, so that an idle node knows how fresh it is and can usually
 /// serve a bounded read at once.
 /// </summary>
-public sealed class FreshnessRefresher : IAsyncDisposable
+internal static class FreshnessRefresher
 {
     /// <summary>How old the newest read index may become before a new one is requested.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(1);
 
-    private readonly CancellationTokenSource _stop = new();
-    private readonly Task _run;
-
-    public FreshnessRefresher(ReadGate gate, Freshness freshness, TimeProvider time) =>
-        _run = BackgroundTasks.RunAsync(
-            "freshness",
-            OnFailure.Restart,
-            stop => RunAsync(gate, freshness, time, stop),
-            _stop.Token
-        );
-
-    public async ValueTask DisposeAsync()
-    {
-        await _stop.CancelAsync();
-        await _run;
-        _stop.Dispose();
-    }
+    public static IAsyncDisposable Start(ReadGate gate, Freshness freshness, TimeProvider time) =>
+        new BackgroundLoops().Start("freshness", OnFailure.Restart, stop => RunAsync(gate, freshness, time, stop));
 
     private static async Task RunAsync(ReadGate gate, Freshness freshness, TimeProvider time, CancellationToken stop)
     {

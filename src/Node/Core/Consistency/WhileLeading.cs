@@ -10,19 +10,13 @@ internal static class WhileLeading
     /// <param name="name">Names the work in the log. After an exception it restarts within the term.</param>
     /// <param name="serve">The work. It gets the term, and a token that is cancelled when that leadership ends.</param>
     /// <param name="fail">Ends the process when the work can't read the rows.</param>
-    public static Task RunAsync(
+    public static BackgroundLoops StartWhileLeading(
+        this BackgroundLoops loops,
         string name,
         IClusterStatus cluster,
         Func<long, CancellationToken, Task> serve,
-        Action<StorageException> fail,
-        CancellationToken stop
-    ) =>
-        BackgroundTasks.RunAsync(
-            $"{name}: terms",
-            OnFailure.Restart,
-            _ => FollowTermsAsync(name, cluster, serve, fail, stop),
-            stop
-        );
+        Action<StorageException> fail
+    ) => loops.Start($"{name}: terms", OnFailure.Restart, stop => FollowTermsAsync(name, cluster, serve, fail, stop));
 
     private static async Task FollowTermsAsync(
         string name,

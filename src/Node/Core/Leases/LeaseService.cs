@@ -37,12 +37,11 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     private readonly Action<StorageException> _fail;
     private readonly long _createdAt;
     private readonly ITimer _timer;
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly BackgroundLoops _loops = new();
     private readonly Lock _gate = new();
 
     // Null while this node does not lead.
     private Tenure? _tenure;
-    private Task _running = Task.CompletedTask;
 
     /// <summary>Creates the service, which does nothing before <see cref="Start"/>.</summary>
     /// <param name="store">The rows; the caller sets this service as their listener.</param>
@@ -86,7 +85,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// <summary>The monotonic time since the service was created. All expiry times are on this scale.</summary>
     private TimeSpan Now => _time.GetElapsedTime(_createdAt);
 
-    public void Start() => _running = WhileLeading.RunAsync("leases", _consensus, LeadAsync, _fail, _stopping.Token);
+    public void Start() => _loops.StartWhileLeading("leases", _consensus, LeadAsync, _fail);
 
     /// <summary>
     /// Gives a lease its full TTL from this call on. A majority confirms the leadership after the call has started. So
@@ -217,10 +216,8 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _running;
+        await _loops.DisposeAsync();
         await _timer.DisposeAsync();
-        _stopping.Dispose();
     }
 
     private async Task LeadAsync(long term, CancellationToken leadershipEnded)

@@ -11,106 +11,81 @@ namespace RaftCluster.Node.Core.Membership;
 /// members' APIs. It also calls its own API, in case it is the leader itself. Then it sets the node's
 /// <see cref="InitialPriority"/>, and announces its zone.
 /// </summary>
-internal sealed partial class AddressAnnouncer : IAsyncDisposable
+internal static partial class AddressAnnouncer
 {
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _identifyTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
-
-    private AddressAnnouncer(
+    /// <summary>Starts the announcement, which ends at once if the addresses are unchanged.</summary>
+    public static IAsyncDisposable Start(
         NodeOptions options,
         IClusterStatus consensus,
         Func<Member, Task<bool>> followsCopy,
         TimeProvider time,
         ILogger log
     ) =>
-        _running = BackgroundTasks.RunAsync(
+        new BackgroundLoops().Start(
             "address announcement",
             OnFailure.Restart,
             async stop =>
             {
-                await RunAsync(options, consensus, followsCopy, time, log);
+                await RunAsync(options, consensus, followsCopy, time, log, stop);
                 await InitialPriority.SetAsync(options, consensus, time, log, stop);
                 await AnnounceZoneAsync(options, consensus, time, stop);
-            },
-            _stopping.Token
+            }
         );
 
-    /// <summary>Starts the announcement, which ends at once if the addresses are unchanged.</summary>
-    public static AddressAnnouncer Start(
+    private static async Task RunAsync(
         NodeOptions options,
         IClusterStatus consensus,
         Func<Member, Task<bool>> followsCopy,
         TimeProvider time,
-        ILogger log
-    ) => new(options, consensus, followsCopy, time, log);
-
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
-    }
-
-    private async Task RunAsync(
-        NodeOptions options,
-        IClusterStatus consensus,
-        Func<Member, Task<bool>> followsCopy,
-        TimeProvider time,
-        ILogger log
+        ILogger log,
+        CancellationToken stop
     )
     {
         using var client = new MembersClient(
             options.Security,
             () => consensus.Status.Members.Select(member => member.Member)
         );
-        try
+        string? lastReason = null;
+        for (var pause = _firstPause; HasNewAddresses(options, consensus); pause = Backoff.Next(pause, _maxPause))
         {
-            string? lastReason = null;
-            for (var pause = _firstPause; HasNewAddresses(options, consensus); pause = Backoff.Next(pause, _maxPause))
+            await foreach (var asked in FindMembersAsync(options, consensus, client))
             {
-                await foreach (var asked in FindMembersAsync(options, consensus, client))
+                var reply = await client.MoveAsync(asked.Url, options, stop);
+                var isFinal = reply is MembersReply.Done or MembersReply.Rejected { Code: "member-exists" };
+                if (isFinal && await followsCopy(asked).WaitAsync(stop))
                 {
-                    var reply = await client.MoveAsync(asked.Url, options, _stopping.Token);
-                    var isFinal = reply is MembersReply.Done or MembersReply.Rejected { Code: "member-exists" };
-                    if (isFinal && await followsCopy(asked).WaitAsync(_stopping.Token))
-                    {
-                        reply = new MembersReply.Retryable(ExclusionMessages.Forked(options.Node, asked.Id));
-                    }
-
-                    if (reply is MembersReply.Done)
-                    {
-                        LogMoved(log, options.Node, Addresses.Format(options.Http), options.Peer.ToString());
-                        return;
-                    }
-
-                    if (reply is MembersReply.Rejected { Code: "member-exists" } duplicate)
-                    {
-                        FailStop.Now(ExitCode.JoinRejected, duplicate.Reason);
-                    }
-
-                    var why = reply is MembersReply.Rejected rejected
-                        ? rejected.Reason
-                        : ((MembersReply.Retryable)reply).Reason;
-
-                    // Log a reason only when it changes, so that the retries don't flood the log.
-                    if (why != lastReason)
-                    {
-                        lastReason = why;
-                        var advice = options.StrictAddresses ? $". {ExclusionMessages.AllowMove}" : "";
-                        LogNotYet(log, options.Node, why + advice);
-                    }
+                    reply = new MembersReply.Retryable(ExclusionMessages.Forked(options.Node, asked.Id));
                 }
 
-                await Task.Delay(pause, time, _stopping.Token);
+                if (reply is MembersReply.Done)
+                {
+                    LogMoved(log, options.Node, Addresses.Format(options.Http), options.Peer.ToString());
+                    return;
+                }
+
+                if (reply is MembersReply.Rejected { Code: "member-exists" } duplicate)
+                {
+                    FailStop.Now(ExitCode.JoinRejected, duplicate.Reason);
+                }
+
+                var why = reply is MembersReply.Rejected rejected
+                    ? rejected.Reason
+                    : ((MembersReply.Retryable)reply).Reason;
+
+                // Log a reason only when it changes, so that the retries don't flood the log.
+                if (why != lastReason)
+                {
+                    lastReason = why;
+                    var advice = options.StrictAddresses ? $". {ExclusionMessages.AllowMove}" : "";
+                    LogNotYet(log, options.Node, why + advice);
+                }
             }
-        }
-        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
-        {
-            // The node is stopping. The next start announces the addresses again.
+
+            await Task.Delay(pause, time, stop);
         }
     }
 

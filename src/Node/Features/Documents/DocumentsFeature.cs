@@ -29,11 +29,8 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
         StaysAtSite = true,
     };
 
-    private readonly CancellationTokenSource _stop = new();
+    private readonly BackgroundLoops _loops = new();
     private Rooms _rooms = null!;
-
-    // The leader's background task that deletes rows which another site wrote to a removed document.
-    private Task _removals = Task.CompletedTask;
 
     public IReadOnlyList<Route> Routes => [_document];
 
@@ -44,12 +41,13 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
         _rooms = new Rooms(node.Feeds, new RoomHost(node), node.Budgets);
         node.Add(_rooms);
         node.WebSockets = this;
-        _removals = WhileLeading.RunAsync(
+
+        // The leader deletes the rows that another site wrote to a removed document.
+        _loops.StartWhileLeading(
             "removed documents",
             node.Consensus,
             (_, leadershipEnded) => new RemovedDocuments(node).RunAsync(leadershipEnded),
-            node.Consensus.Fail,
-            _stop.Token
+            node.Consensus.Fail
         );
 
         var metrics = node.Diagnosis.Metrics;
@@ -81,9 +79,7 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync();
-        await _removals;
-        _stop.Dispose();
+        await _loops.DisposeAsync();
         await _rooms.DisposeAsync();
     }
 

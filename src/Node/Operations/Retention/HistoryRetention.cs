@@ -63,8 +63,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly Action<StorageException> _fail;
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
+    private readonly BackgroundLoops _loops = new();
     private readonly Func<DiskSpace>? _readSpace;
     private readonly DiskBudget _budget;
 
@@ -116,38 +115,20 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         _readSpace = diskSpace;
         _reclaimedAt = time.GetTimestamp();
         _maxPerStep = Math.Max(1, (long)(rate * SweepInterval.TotalSeconds));
-        _running = Task.WhenAll(
-            WhileLeading.RunAsync(
-                "history retention",
-                consensus,
-                (_, leadershipEnded) => RepeatAsync(CheckInterval, ProposeCompactionAsync, leadershipEnded),
-                _fail,
-                _stopping.Token
-            ),
-            BackgroundTasks.RunAsync(
-                "history sweep",
-                OnFailure.Restart,
-                stop => RepeatAsync(SweepInterval, SweepAsync, stop),
-                _stopping.Token
-            ),
-            BackgroundTasks.RunAsync(
-                "store tidying",
-                OnFailure.Restart,
-                stop => RepeatAsync(IdleInterval, TidyAsync, stop),
-                _stopping.Token
-            )
+        _loops.StartWhileLeading(
+            "history retention",
+            consensus,
+            (_, leadershipEnded) => RepeatAsync(CheckInterval, ProposeCompactionAsync, leadershipEnded),
+            _fail
         );
+        _loops.Start("history sweep", OnFailure.Restart, stop => RepeatAsync(SweepInterval, SweepAsync, stop));
+        _loops.Start("store tidying", OnFailure.Restart, stop => RepeatAsync(IdleInterval, TidyAsync, stop));
     }
 
     /// <summary>The floor up to which everything was removed; -1 before the first complete sweep.</summary>
     internal long Swept => Volatile.Read(ref _sweptFloor);
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
-    }
+    public ValueTask DisposeAsync() => _loops.DisposeAsync();
 
     /// <summary>Runs an action repeatedly. Each run returns the delay until the next.</summary>
     private async Task RepeatAsync(TimeSpan first, Func<ValueTask<TimeSpan>> action, CancellationToken end)
@@ -159,10 +140,6 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             {
                 timer.Period = await action();
             }
-        }
-        catch (OperationCanceledException) when (end.IsCancellationRequested)
-        {
-            // The node is stopping, or no longer leads.
         }
         catch (StorageException failed) when (!_consensus.TryContain(failed))
         {
@@ -177,7 +154,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             return CheckInterval;
         }
 
-        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
+        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_loops.Token);
         using var limit = _time.CreateTimer(
             static source => ((CancellationTokenSource)source!).Cancel(),
             expiry,
@@ -247,7 +224,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         {
             // Settling may use neither the reserve nor the working space that rewriting files needs.
             var spareBytes = diskSpace is null ? long.MaxValue : diskSpace.Free - diskSpace.Reserve - diskSpace.Working;
-            var settled = await Task.Run(() => _store.Settle(maxRows, spareBytes, _stopping.Token));
+            var settled = await Task.Run(() => _store.Settle(maxRows, spareBytes, _loops.Token));
             _isSettling = settled > 0 && !_store.IsSettled;
             if (settled > 0)
             {
@@ -264,9 +241,9 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             }
         }
 
-        var removed = await Task.Run(() => _store.SweepHistory(maxRows, _stopping.Token));
+        var removed = await Task.Run(() => _store.SweepHistory(maxRows, _loops.Token));
         // A step that removed less than it may has removed everything.
-        if (removed < maxRows && !_stopping.IsCancellationRequested)
+        if (removed < maxRows && !_loops.IsStopping)
         {
             Volatile.Write(ref _sweptFloor, floor);
             LogSwept(_logger, floor);
@@ -313,7 +290,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
 
         var freeBefore = diskSpace().Free;
-        bool Reclaim() => _store.ReclaimSpace(() => diskSpace().Free, all: isLow, _stopping.Token);
+        bool Reclaim() => _store.ReclaimSpace(() => diskSpace().Free, all: isLow, _loops.Token);
         if (await Task.Run(() => _budget.TryReclaim(Reclaim)) is not { } isComplete)
         {
             // Another store on this disk is reclaiming space now.

@@ -9,30 +9,13 @@ namespace RaftCluster.Node.Operations.Supervision;
 /// Sends periodic heartbeats, with the node's status, to the service manager. Before each one the node probes its own
 /// API through its port, as a client would, so a process that runs but does not respond sends none.
 /// </summary>
-internal sealed partial class WatchdogNotifier : IAsyncDisposable
+internal static partial class WatchdogNotifier
 {
     /// <summary>How often the status text is updated if there is no watchdog.</summary>
     private static readonly TimeSpan _statusInterval = TimeSpan.FromSeconds(5);
 
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
-
-    private WatchdogNotifier(
-        NodeOptions options,
-        Supervisor supervisor,
-        IClusterStatus consensus,
-        TimeProvider time,
-        ILogger log
-    ) =>
-        _running = BackgroundTasks.RunAsync(
-            "watchdog",
-            OnFailure.Restart,
-            _ => RunAsync(options, supervisor, consensus, time, log),
-            _stopping.Token
-        );
-
     /// <summary>Reports that the node is ready, and starts the heartbeats.</summary>
-    public static WatchdogNotifier Start(
+    public static IAsyncDisposable Start(
         NodeOptions options,
         Supervisor supervisor,
         IClusterStatus consensus,
@@ -41,14 +24,11 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
     )
     {
         supervisor.Ready(Describe(options, consensus.Status));
-        return new(options, supervisor, consensus, time, log);
-    }
-
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
+        return new BackgroundLoops().Start(
+            "watchdog",
+            OnFailure.Restart,
+            stop => RunAsync(options, supervisor, consensus, time, log, stop)
+        );
     }
 
     /// <summary>Describes the node's state in one line.</summary>
@@ -68,12 +48,13 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
         );
     }
 
-    private async Task RunAsync(
+    private static async Task RunAsync(
         NodeOptions options,
         Supervisor supervisor,
         IClusterStatus consensus,
         TimeProvider time,
-        ILogger log
+        ILogger log,
+        CancellationToken stop
     )
     {
         // No service manager, such as systemd, expects notifications.
@@ -86,22 +67,15 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
         var interval = Supervisor.WatchdogTimeout / 3 ?? _statusInterval;
         using var probe = new HealthProbe(options, interval);
         using var timer = new PeriodicTimer(interval, time);
-        try
+        while (await timer.WaitForNextTickAsync(stop))
         {
-            while (await timer.WaitForNextTickAsync(_stopping.Token))
+            if ((await probe.CheckAsync(HealthProbe.Live, stop)) is { Passed: false } failed)
             {
-                if ((await probe.CheckAsync(HealthProbe.Live, _stopping.Token)) is { Passed: false } failed)
-                {
-                    LogNoAnswer(log, options.Node, OneLine.Of(failed.Text));
-                    continue;
-                }
-
-                supervisor.Heartbeat(Describe(options, consensus.Status));
+                LogNoAnswer(log, options.Node, OneLine.Of(failed.Text));
+                continue;
             }
-        }
-        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
-        {
-            // The node stops.
+
+            supervisor.Heartbeat(Describe(options, consensus.Status));
         }
     }
 

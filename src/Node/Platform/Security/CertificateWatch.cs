@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Platform.Security;
 /// The background task that checks the TLS files every second. It closes the connections of nodes whose CA was removed
 /// from <c>--tls-ca</c>, and warns before this node's certificate, or one of its CAs, expires.
 /// </summary>
-internal sealed partial class CertificateWatch : IAsyncDisposable
+internal static partial class CertificateWatch
 {
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
@@ -14,24 +14,13 @@ internal sealed partial class CertificateWatch : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan _expiresSoon = TimeSpan.FromDays(14);
 
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
-
-    /// <summary>Starts the task.</summary>
-    public CertificateWatch(WatchedFiles<CertificateSet> files, AdmittedPeers peers, TimeProvider time, ILogger log) =>
-        _running = BackgroundTasks.RunAsync(
-            "certificates",
-            OnFailure.Restart,
-            stop => RunAsync(files, peers, time, log, stop),
-            _stopping.Token
-        );
-
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
-    }
+    public static IAsyncDisposable Start(
+        WatchedFiles<CertificateSet> files,
+        AdmittedPeers peers,
+        TimeProvider time,
+        ILogger log
+    ) =>
+        new BackgroundLoops().Start("certificates", OnFailure.Restart, stop => RunAsync(files, peers, time, log, stop));
 
     /// <summary>Warns if the chain expires soon, unless it has warned with as many days left.</summary>
     /// <returns>The days that were left at the last warning.</returns>

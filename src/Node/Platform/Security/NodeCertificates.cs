@@ -136,7 +136,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
         };
 
     /// <summary>Starts to watch the files and the open connections, until the result is disposed.</summary>
-    public CertificateWatch StartWatching() => new(_files, _admitted, _time, _log);
+    public IAsyncDisposable StartWatching() => CertificateWatch.Start(_files, _admitted, _time, _log);
 
     /// <summary>The TLS settings for calling other nodes' HTTP API.</summary>
     /// <param name="known">

@@ -34,8 +34,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
     private readonly ILogger _logger;
     private readonly Lock _measuring = new();
     private readonly Lock _polling = new();
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
+    private readonly BackgroundLoops _loops = new();
     private DiskSpace _space;
     private long _polledAt;
     private bool _hasReadFailed;
@@ -67,7 +66,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
         _logger = logger;
         _space = new DiskSpace(Total: 0, Free: 0, Reserve: 0, Working: 0, IsLow: false);
         Poll();
-        _running = BackgroundTasks.RunAsync("disk space", OnFailure.Restart, _ => RunAsync(), _stopping.Token);
+        _loops.Start("disk space", OnFailure.Restart, _ => RunAsync());
     }
 
     public string Node { get; }
@@ -117,12 +116,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
         }
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
-    }
+    public ValueTask DisposeAsync() => _loops.DisposeAsync();
 
     private bool HasFailedOrExpired(Task<DiskUsage> measurement) =>
         measurement.IsCompleted
@@ -132,7 +126,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
     {
         while (true)
         {
-            await SharedTimer.DelayAsync(Period, _time, _stopping.Token);
+            await SharedTimer.DelayAsync(Period, _time, _loops.Token);
             PollIfOlder(TimeSpan.Zero);
         }
     }

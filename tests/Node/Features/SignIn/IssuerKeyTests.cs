@@ -114,7 +114,7 @@ public sealed class IssuerKeyTests : SignInFixture
         await DefineAsync();
         Provider.Jwks = MockProvider.SetOf(new TestKey("two").Jwk());
 
-        await using var loop = new KeyRefreshLoop(Leader.Services);
+        await using var loop = KeyRefreshLoop.Start(Leader.Services);
 
         await Eventually.HoldsAsync(
             "the key is gone",
@@ -128,7 +128,7 @@ public sealed class IssuerKeyTests : SignInFixture
         await DefineAsync();
         Provider.Jwks = MockProvider.SetOf();
 
-        await using (new KeyRefreshLoop(Leader.Services))
+        await using (KeyRefreshLoop.Start(Leader.Services))
         {
             await Eventually.HoldsAsync(
                 "the fetch has failed",

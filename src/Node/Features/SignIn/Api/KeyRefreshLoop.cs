@@ -7,28 +7,17 @@ namespace RaftCluster.Node.Features.SignIn;
 /// Fetches the public keys of all issuers (the identity providers whose JWTs are accepted) when this node becomes the
 /// leader, and then at an interval, because providers rotate their keys.
 /// </summary>
-internal sealed class KeyRefreshLoop : IAsyncDisposable
+internal static class KeyRefreshLoop
 {
     public static readonly TimeSpan Interval = TimeSpan.FromMinutes(10);
 
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
-
-    public KeyRefreshLoop(NodeServices node) =>
-        _running = WhileLeading.RunAsync(
+    public static IAsyncDisposable Start(NodeServices node) =>
+        new BackgroundLoops().StartWhileLeading(
             "keys of issuers",
             node.Consensus,
             (_, cancellation) => RunAsync(node, cancellation),
-            node.Consensus.Fail,
-            _stopping.Token
+            node.Consensus.Fail
         );
-
-    public async ValueTask DisposeAsync()
-    {
-        await _stopping.CancelAsync();
-        await _running;
-        _stopping.Dispose();
-    }
 
     private static async Task RunAsync(NodeServices node, CancellationToken cancellation)
     {

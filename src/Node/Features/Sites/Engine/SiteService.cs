@@ -17,7 +17,7 @@ internal sealed class SiteService : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan _maxWaitForClaim = TimeSpan.FromSeconds(1.5);
 
-    private readonly CancellationTokenSource _stop = new();
+    private readonly BackgroundLoops _loops = new();
     private readonly LocalSite _local;
     private readonly SiteIdentity _identity;
     private readonly SpareOrigin _origin;
@@ -25,7 +25,6 @@ internal sealed class SiteService : IAsyncDisposable
     private readonly FailoverDriver _failovers;
     private readonly SiteFitness _fitness;
     private readonly SiteLeader _leader;
-    private readonly Task _run;
 
     /// <summary>Only with <c>--strict-homes</c> does each leader write, even in an idle cluster.</summary>
     private readonly bool _needsFreshClaim;
@@ -40,7 +39,7 @@ internal sealed class SiteService : IAsyncDisposable
         _links = new SiteLinks(Client, SiteLeader.ComparisonPeriodFor(BacklogLimit), log);
         _local = local with { AdvertisedBy = _links.AdvertisedBy, Wake = Wake };
         _origin = new SpareOrigin(local, LinkOf, options.StrictHomes);
-        Claims = new SiteClaims(local, Client, options.StrictTakeover, _stop.Token);
+        Claims = new SiteClaims(local, Client, options.StrictTakeover, _loops.Token);
         Warnings = new SiteWarnings(local, LinkOf, BacklogLimit, log)
         {
             HasCopy = Claims.HasRejectedCopyOf,
@@ -59,16 +58,15 @@ internal sealed class SiteService : IAsyncDisposable
             Warnings,
             BacklogLimit,
             log,
-            _stop.Token
+            _loops.Token
         );
-        _run = WhileLeading.RunAsync(
+        _loops.StartWhileLeading(
             "sites",
             local.Consensus,
             (_, leadershipEnded) => _leader.LeadAsync(leadershipEnded),
-            local.Consensus.Fail,
-            _stop.Token
+            local.Consensus.Fail
         );
-        BackgroundTasks.StartJob("first leader of a site", () => _origin.FindLiveLeaderAsync(_stop.Token));
+        BackgroundTasks.StartJob("first leader of a site", () => _origin.FindLiveLeaderAsync(_loops.Token));
     }
 
     public SiteClient Client { get; }
@@ -210,10 +208,8 @@ internal sealed class SiteService : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await _stop.CancelAsync();
-        await _run;
+        await _loops.DisposeAsync();
         Client.Dispose();
         _leader.Dispose();
-        _stop.Dispose();
     }
 }

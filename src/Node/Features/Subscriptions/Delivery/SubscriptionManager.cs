@@ -20,12 +20,11 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
 
     private static readonly TimeSpan _tick = TimeSpan.FromMilliseconds(200);
 
-    private readonly CancellationTokenSource _stop = new();
+    private readonly BackgroundLoops _loops = new();
     private readonly Lock _gate = new();
     private readonly SortedDictionary<string, Subscription> _served = new(StringComparer.Ordinal);
     private readonly List<Task> _runs = [];
     private readonly ObjectFailures _unreadable = new("subscription", services.Time);
-    private Task _running = Task.CompletedTask;
 
     // The term in which this node serves the subscriptions; 0 while it does not lead.
     private long _term;
@@ -41,13 +40,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
 
     /// <summary>Begins to serve whenever this node leads.</summary>
     public void Start() =>
-        _running = WhileLeading.RunAsync(
-            "subscriptions",
-            services.Consensus,
-            ServeAsync,
-            services.Consensus.Fail,
-            _stop.Token
-        );
+        _loops.StartWhileLeading("subscriptions", services.Consensus, ServeAsync, services.Consensus.Fail);
 
     /// <summary>Whether this node leads, and has all that earlier leaders saved.</summary>
     /// <param name="confirms">Whether a round to the majority must confirm the leadership now.</param>
@@ -145,12 +138,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
         }
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await _stop.CancelAsync();
-        await _running;
-        _stop.Dispose();
-    }
+    public ValueTask DisposeAsync() => _loops.DisposeAsync();
 
     private Subscription? Find(string name) => Contain(name, () => TryFind(name, out var found) ? found : null);
 

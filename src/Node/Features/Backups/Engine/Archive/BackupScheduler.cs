@@ -58,8 +58,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly Channel<bool> _wakeUps = Channel.CreateBounded<bool>(1);
-    private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _running;
+    private readonly BackgroundLoops _loops = new();
 
     private Task? _ended;
     private int _failedBackups;
@@ -98,17 +97,11 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             Segments = schedule.ArchiveEvery is { } every ? new SegmentReport(every, time, time.GetTimestamp()) : null,
         };
         _segments = new SegmentArchiver(source, _archive, schedule, () => _wakeUps.Writer.TryWrite(true), time, log);
-        _running = Task.WhenAll(
-            BackgroundTasks.RunAsync(
-                "scheduled backups",
-                OnFailure.Restart,
-                stop => Task.Run(() => RunAsync(stop), stop),
-                _stopping.Token
-            ),
-            schedule.ArchiveEvery is null
-                ? Task.CompletedTask
-                : BackgroundTasks.RunAsync("archived segments", OnFailure.Restart, _segments.RunAsync, _stopping.Token)
-        );
+        _loops.Start("scheduled backups", OnFailure.Restart, stop => Task.Run(() => RunAsync(stop), stop));
+        if (schedule.ArchiveEvery is not null)
+        {
+            _loops.Start("archived segments", OnFailure.Restart, _segments.RunAsync);
+        }
     }
 
     /// <summary>Ends the tasks at a clean stop, and saves a last segment if the node makes segments.</summary>
@@ -118,11 +111,10 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
 
     private async Task EndAsync(bool savesSegment)
     {
-        await _stopping.CancelAsync();
+        var stopping = _loops.DisposeAsync().AsTask();
         var ending = Task.Run(async () =>
         {
-            await _running;
-            _stopping.Dispose();
+            await stopping;
             await (savesSegment ? _segments.SaveLastAsync() : Task.CompletedTask);
         });
         try

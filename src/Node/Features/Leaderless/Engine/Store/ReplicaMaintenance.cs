@@ -44,14 +44,13 @@ internal sealed class ReplicaMaintenance(
     /// </summary>
     private static readonly TimeSpan _sweepIntervalOnLowDisk = TimeSpan.FromSeconds(15);
 
-    private readonly CancellationTokenSource _stopping = new();
+    private readonly BackgroundLoops _loops = new();
 
     // Holds at most one wake-up, so that those which arrive during a pass cause only one more.
     private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(1);
 
     /// <summary>The latest task of each job that was ever started, by the job's name.</summary>
     private readonly Dictionary<string, Task> _jobs = new(StringComparer.Ordinal);
-    private Task _running = Task.CompletedTask;
     private long _sweptAt;
     private volatile bool _hasGreetedWitnesses;
 
@@ -66,22 +65,15 @@ internal sealed class ReplicaMaintenance(
         (services.ReadJobInputs(), services.Local.Open().Conflicts.OverflowResets);
 
     public void Start() =>
-        _running = BackgroundTasks.RunAsync(
-            "leaderless upkeep",
-            OnFailure.Restart,
-            stop => Task.Run(() => RunAsync(stop), stop),
-            _stopping.Token
-        );
+        _loops.Start("leaderless upkeep", OnFailure.Restart, stop => Task.Run(() => RunAsync(stop), stop));
 
     /// <summary>Makes the loop check for work now.</summary>
     public void Wake() => _wakes.Writer.TryWrite(true);
 
     public async ValueTask DisposeAsync()
     {
-        await _stopping.CancelAsync();
-        await _running;
+        await _loops.DisposeAsync();
         await Task.WhenAll(_jobs.Values);
-        _stopping.Dispose();
     }
 
     private async Task RunAsync(CancellationToken stop)
@@ -359,7 +351,7 @@ internal sealed class ReplicaMaintenance(
         if (!IsRunning(name))
         {
             // A job that fails is due again in the next iteration.
-            _jobs[name] = BackgroundTasks.QueueJobAsync($"leaderless {name}", () => job(_stopping.Token));
+            _jobs[name] = BackgroundTasks.QueueJobAsync($"leaderless {name}", () => job(_loops.Token));
         }
     }
 }
