@@ -10,9 +10,9 @@ namespace RaftCluster.Node.Consensus.Log;
 /// writes all that has gathered and syncs it once. The files' format is in docs/internals/formats/log.md.
 /// </summary>
 /// <remarks>
-/// This part opens the log, and appends and truncates in memory. SegmentedLog.Writing.cs has the writer thread,
-/// SegmentedLog.Reading.cs the reads, SegmentedLog.Reset.cs the reset after a snapshot, and SegmentedLog.Loss.cs the
-/// handling of files that disappear.
+/// This part opens the log, and appends and truncates in memory. The other parts are the writer thread (Writing), the
+/// group commit of one batch (Batch), the removal of old segments (Compaction), failure and shutdown (Closing), reads
+/// (Reading), the reset after a snapshot (Reset), and files that disappear (Loss).
 /// </remarks>
 public sealed partial class SegmentedLog : IRaftLog
 {
@@ -31,8 +31,6 @@ public sealed partial class SegmentedLog : IRaftLog
     private readonly SyncWaiters _waiters = new();
     private List<Pending> _pending = [];
 
-    // The error that has ended the log; null while it works.
-    private LogFailedException? _failure;
     private long _lastIndex;
     private long _firstIndex;
     private long _syncedIndex;
@@ -193,34 +191,6 @@ public sealed partial class SegmentedLog : IRaftLog
             ThrowIfUnusable();
             return WaitForSync(index, onWriter: false);
         }
-    }
-
-    /// <summary>Has the writer thread delete the segments whose entries are all below an index.</summary>
-    public void DropBefore(long index)
-    {
-        lock (_gate)
-        {
-            ThrowIfUnusable();
-            Invariant.Holds(index <= _syncedIndex + 1, "only synced entries may be dropped from the log");
-            if (index > _dropBefore)
-            {
-                _dropBefore = index;
-                _dropRequested = true;
-                WakeWriter();
-            }
-        }
-    }
-
-    /// <summary>Writes and syncs what was appended, and closes the files.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        lock (_gate)
-        {
-            _stopping = true;
-            WakeWriter();
-        }
-
-        await _stopped.Task;
     }
 
     internal static SegmentedLog Open(
@@ -396,16 +366,6 @@ public sealed partial class SegmentedLog : IRaftLog
         var truncatedWaiters = new List<SyncWaiter>();
         _waiters.TakeFrom(index, truncatedWaiters);
         return truncatedWaiters;
-    }
-
-    private void ThrowIfUnusable()
-    {
-        if (_failure is { } failure)
-        {
-            throw new LogFailedException(failure.ExitCode, failure.Message);
-        }
-
-        ObjectDisposedException.ThrowIf(_stopping, this);
     }
 
     private static void Complete(List<SyncWaiter>? waiters, bool synced)
