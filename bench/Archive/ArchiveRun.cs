@@ -186,7 +186,7 @@ internal sealed class ArchiveRun(string program, string folder)
             .. bucket.Options,
         ];
         await using var restore = ServerProcess.Start(command[0], command[1..], $"{data}.log");
-        var ended = restore.EndedAsync(stop);
+        var ended = restore.WaitForExitAsync(stop);
         var peak = 0L;
         while (await Task.WhenAny(ended, Task.Delay(10, stop)) != ended)
         {

@@ -13,7 +13,7 @@ internal sealed class FolderBucket(ServerProcess process, string[] options) : IA
     /// <summary>Starts the server. It caches listings, so it misses files that others add later.</summary>
     public static async Task<FolderBucket> StartAsync(string folder, CancellationToken stop)
     {
-        var address = $"127.0.0.1:{ServerProcess.FreePorts(1)[0]}";
+        var address = $"127.0.0.1:{FreePorts.Find(1)[0]}";
         var credentials = $"{folder}.credentials";
         await File.WriteAllTextAsync(
             credentials,

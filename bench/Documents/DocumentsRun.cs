@@ -62,7 +62,7 @@ internal sealed class DocumentsRun(string program, string folder, JsonObject pla
 
     private async Task MeasureHocuspocusAsync(HttpClient http, CancellationToken stop)
     {
-        var address = new IPEndPoint(IPAddress.Loopback, ServerProcess.FreePorts(1)[0]);
+        var address = new IPEndPoint(IPAddress.Loopback, FreePorts.Find(1)[0]);
         await using var server = ServerProcess.Start(
             "node",
             [Path.Combine(_scripts, "hocuspocus.js"), $"{address.Port}", folder],

@@ -207,7 +207,7 @@ internal sealed class GapRun(
 
         if (loss is Loss.Kill or Loss.Stop)
         {
-            await servers.Process(leader).EndedAsync(stop);
+            await servers.Process(leader).WaitForExitAsync(stop);
             await servers.Process(leader).DisposeAsync();
             servers.Start(leader);
         }

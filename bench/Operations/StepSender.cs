@@ -3,7 +3,6 @@ using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using RaftCluster.Bench.Cost;
-using RaftCluster.Bench.Servers;
 
 namespace RaftCluster.Bench.Operations;
 
@@ -14,7 +13,7 @@ internal sealed partial class StepSender(IPEndPoint node, IPEndPoint otherSite, 
 
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
     private readonly GrpcChannel _grpc = new(node);
-    private readonly int[] _unusedPorts = [.. ServerProcess.FreePorts(2)];
+    private readonly int[] _unusedPorts = [.. FreePorts.Find(2)];
     private readonly Dictionary<(string Api, string Name), JsonElement> _fields = [];
 
     public OperationStep Fill(OperationStep step, int round, double listScale = 1)

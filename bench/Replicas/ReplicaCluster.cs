@@ -93,7 +93,7 @@ internal sealed class ReplicaCluster(string program, string folder, Cancellation
         var replica = Replicas.Dequeue();
         await using var process = replica.Process;
         process.Send(signal);
-        await process.EndedAsync(stop);
+        await process.WaitForExitAsync(stop);
         Directory.Delete(Path.Combine(folder, replica.Member), recursive: true);
     }
 

@@ -201,7 +201,7 @@ internal sealed class ScaleRun(
 
     private async Task RestoreAsync()
     {
-        var ports = ServerProcess.FreePorts(2);
+        var ports = FreePorts.Find(2);
         var address = new IPEndPoint(IPAddress.Loopback, ports[0]);
         string[] node = RaftServers.IsAssembly(program) ? ["dotnet", program] : [program];
         string[] options =

@@ -28,7 +28,7 @@ internal sealed class CeilingServers(string folder, IDialect dialect, int valueS
     /// <inheritdoc/>
     public async Task StartAsync(CancellationToken stop)
     {
-        _node = new IPEndPoint(IPAddress.Loopback, ServerProcess.FreePorts(1)[0]);
+        _node = new IPEndPoint(IPAddress.Loopback, FreePorts.Find(1)[0]);
         Directory.CreateDirectory(folder);
         _processes.Add(
             ServerProcess.Start(

@@ -72,7 +72,7 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
     /// <inheritdoc/>
     public void Launch()
     {
-        var ports = ServerProcess.FreePorts(2 * Count);
+        var ports = FreePorts.Find(2 * Count);
         var members = string.Join(
             ',',
             Enumerable.Range(0, Count).Select(i => $"e{i + 1}=http://{HostOf(i).Address}:{ports[Count + i]}")
@@ -93,7 +93,7 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
     /// <inheritdoc/>
     public async Task<Newcomer> JoinAsync(string name, CancellationToken stop)
     {
-        var ports = ServerProcess.FreePorts(2);
+        var ports = FreePorts.Find(2);
         var peer = $"http://127.0.0.1:{ports[1]}";
         var leader = await NodeAsync(Via.Leader, stop);
         using var added = await PostAsync(leader, "/v3/cluster/member/add", $"{{\"peerURLs\":[\"{peer}\"]}}", stop);

@@ -63,7 +63,7 @@ internal sealed class RaftServers(string program, string folder, params string[]
     /// <inheritdoc/>
     public void Launch()
     {
-        var ports = ServerProcess.FreePorts(2 * Count);
+        var ports = FreePorts.Find(2 * Count);
         var members = string.Join(
             ',',
             Enumerable
@@ -98,7 +98,7 @@ internal sealed class RaftServers(string program, string folder, params string[]
     /// <inheritdoc/>
     public async Task<Newcomer> JoinAsync(string name, CancellationToken stop)
     {
-        var ports = ServerProcess.FreePorts(2);
+        var ports = FreePorts.Find(2);
         var leader = await NodeAsync(Via.Leader, stop);
         var process = Start(
             [.. Arguments(name, JoinHost.Address, ports[0], ports[1]), "--join", $"http://{leader}", .. JoinOptions],

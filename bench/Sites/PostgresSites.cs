@@ -13,7 +13,7 @@ namespace RaftCluster.Bench.Sites;
 /// By default it does not.</param>
 internal sealed class PostgresSites(string programs, string folder, bool syncs) : ISitePair
 {
-    private readonly int[] _ports = ServerProcess.FreePorts(2);
+    private readonly int[] _ports = FreePorts.Find(2);
     private readonly Postgres _postgres = new(programs, folder);
     private readonly List<Process> _sessions = [];
 

@@ -16,7 +16,7 @@ internal sealed class PouchSites(string program, string folder) : ISitePair
 
     public async Task StartAsync(CancellationToken stop)
     {
-        foreach (var port in ServerProcess.FreePorts(2))
+        foreach (var port in FreePorts.Find(2))
         {
             var own = Directory.CreateDirectory(Path.Combine(folder, $"{port}")).FullName;
             var (config, site) = (

@@ -10,7 +10,7 @@ namespace RaftCluster.Bench.Tables;
 internal sealed class PostgresUsers(string programs, string folder, CancellationToken stop) : IAsyncDisposable
 {
     private readonly Postgres _postgres = new(programs, folder);
-    private readonly int _port = ServerProcess.FreePorts(1)[0];
+    private readonly int _port = FreePorts.Find(1)[0];
     private int _process;
 
     public async Task StartAsync()

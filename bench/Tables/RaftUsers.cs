@@ -38,7 +38,7 @@ internal sealed class RaftUsers(string program, string raftctl, string folder, C
                 var log = Path.Combine(folder, "import.log");
                 string[] arguments = ["import", file, "--table", "users", "--endpoints", Server.Url];
                 await using var import = ServerProcess.Start(raftctl, arguments, log);
-                await import.EndedAsync(stop);
+                await import.WaitForExitAsync(stop);
                 if (import.ExitCode != 0)
                 {
                     throw new IOException($"the import has failed: {await File.ReadAllTextAsync(log, stop)}");

@@ -18,13 +18,11 @@ internal sealed partial class NodeProcess(
     IReadOnlyList<string> arguments,
     IReadOnlyDictionary<string, string> environment,
     string output
-) : IAsyncDisposable
+) : LaunchedProcess
 {
     private static readonly TimeSpan _stopBound = TimeSpan.FromSeconds(60);
 
     private readonly Lock _writing = new();
-    private readonly List<Process> _lives = [];
-    private volatile Process? _process;
     private volatile string _lastWords = "";
 
     /// <summary>Its name.</summary>
@@ -36,22 +34,12 @@ internal sealed partial class NodeProcess(
     /// <summary>A wrapper command that execs the node's program; empty for none.</summary>
     public IReadOnlyList<string> Launcher { get; init; } = [];
 
-    /// <summary>Whether it runs.</summary>
-    public bool IsUp => _process is { HasExited: false };
-
     /// <summary>How it ended, for a report.</summary>
-    public string End =>
-        _process is { HasExited: true } ended ? $"exit code {ended.ExitCode}, '{_lastWords}'" : "running";
+    public string End => ExitCode is { } code ? $"exit code {code}, '{_lastWords}'" : "running";
 
     /// <summary>How each of these ended, for a report.</summary>
     public static string Ends(IEnumerable<NodeProcess> nodes) =>
         string.Join("; ", nodes.Select(node => $"{node.Id}: {node.End}"));
-
-    /// <summary>Its process; 0 when there was none yet.</summary>
-    public int ProcessId => _process?.Id ?? 0;
-
-    /// <summary>How it ended; null while it runs, and before it did.</summary>
-    public int? ExitCode => _process is { HasExited: true } ended ? ended.ExitCode : null;
 
     /// <summary>The last line of its output that starts with <c>raftcluster-node:</c>.</summary>
     public string LastWords => _lastWords;
@@ -107,54 +95,19 @@ internal sealed partial class NodeProcess(
     {
         Say("---- started");
         string[] command = [.. Launcher, .. further, .. program.Command, .. words];
-        var start = new ProcessStartInfo(command[0], command[1..])
-        {
-            RedirectStandardInput = true,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        };
-        foreach (
-            var name in start
-                .Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal))
-                .ToList()
-        )
-        {
-            start.Environment.Remove(name);
-        }
-
-        foreach (var (name, value) in environment)
-        {
-            start.Environment[name] = value;
-        }
-
-        var process = new Process { StartInfo = start, EnableRaisingEvents = true };
-        process.Exited += (_, _) => Ended?.Invoke(this);
-        process.OutputDataReceived += (_, line) => Say(line.Data);
-        process.ErrorDataReceived += (_, line) => Say(line.Data);
-        process.Start();
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
-
-        // Other threads may still be using either process object.
-        _lives.Add(process);
-        _process = process;
+        var start = new ProcessStartInfo(command[0], command[1..]) { RedirectStandardInput = true };
+        SetNodeEnvironment(start, environment);
+        Launch(start, Say, Say, () => Ended?.Invoke(this));
         Started?.Invoke(this);
     }
-
-    /// <summary>Sends SIGKILL and doesn't wait.</summary>
-    public void Kill() => _process?.Kill();
-
-    /// <summary>Sends a signal, to pause or resume it.</summary>
-    /// <returns>Whether the signal was sent.</returns>
-    public bool Signal(int signal) => IsUp && LinuxCalls.Kill(_process!.Id, signal) == 0;
 
     /// <summary>Waits until the process has exited.</summary>
     public async Task GoneAsync()
     {
-        if (_process is not null)
+        if (ProcessId != 0)
         {
-            await _process.WaitForExitAsync(CancellationToken.None).WaitAsync(_stopBound);
-            Say($"---- ended with exit code {_process.ExitCode}");
+            var code = await WaitForExitAsync(CancellationToken.None).WaitAsync(_stopBound);
+            Say($"---- ended with exit code {code}");
         }
     }
 
@@ -162,20 +115,9 @@ internal sealed partial class NodeProcess(
     /// <returns>Its exit code.</returns>
     public async Task<int> StopAsync()
     {
-        _ = LinuxCalls.Kill(_process!.Id, LinuxCalls.Terminate);
+        _ = TrySignal(LinuxCalls.Terminate);
         await GoneAsync();
-        return _process.ExitCode;
-    }
-
-    /// <inheritdoc/>
-    public async ValueTask DisposeAsync()
-    {
-        if (_process is not null)
-        {
-            _process.Kill();
-            await _process.WaitForExitAsync(CancellationToken.None);
-            _lives.ForEach(life => life.Dispose());
-        }
+        return ExitCode!.Value;
     }
 
     /// <summary>Whether a line of a node's log reports an internal error that no injected fault explains.</summary>

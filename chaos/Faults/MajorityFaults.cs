@@ -127,7 +127,7 @@ internal sealed class SecondMajorityFault(string name, string what, bool pauses)
         var ways = context.Network.Ways((from, to) => away.Contains(from) != away.Contains(to));
         try
         {
-            old.Signal(pauses ? LinuxCalls.Stop : LinuxCalls.Continue);
+            old.TrySignal(pauses ? LinuxCalls.Stop : LinuxCalls.Continue);
             await using var cut = await NetworkCut.BeginAsync(context.Network, ways);
             await Until.IsAsync(_election, async () => await context.LeaderAsync() is { } next && ahead.Contains(next));
             await context.HoldAsync(_writing);
@@ -140,7 +140,7 @@ internal sealed class SecondMajorityFault(string name, string what, bool pauses)
         }
         finally
         {
-            old.Signal(LinuxCalls.Continue);
+            old.TrySignal(LinuxCalls.Continue);
         }
 
         await context.HoldAsync(hold);

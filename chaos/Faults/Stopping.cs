@@ -149,7 +149,7 @@ internal sealed class PauseFault(string name, string what, Whom whom) : Fault(na
             {
                 foreach (var node in nodes)
                 {
-                    node.Signal(LinuxCalls.Stop);
+                    node.TrySignal(LinuxCalls.Stop);
                 }
 
                 await context.HoldAsync(hold);
@@ -162,7 +162,7 @@ internal sealed class PauseFault(string name, string what, Whom whom) : Fault(na
             {
                 foreach (var node in nodes)
                 {
-                    node.Signal(LinuxCalls.Continue);
+                    node.TrySignal(LinuxCalls.Continue);
                 }
             }
         }
@@ -191,13 +191,13 @@ internal sealed class StarveFault(string name, string what, Whom whom) : Fault(n
             {
                 try
                 {
-                    node.Signal(LinuxCalls.Stop);
+                    node.TrySignal(LinuxCalls.Stop);
                     await context.HoldAsync(_stopped);
                     took += ProcessState.Of(node.ProcessId) == 'T' ? 1 : 0;
                 }
                 finally
                 {
-                    node.Signal(LinuxCalls.Continue);
+                    node.TrySignal(LinuxCalls.Continue);
                 }
 
                 times++;

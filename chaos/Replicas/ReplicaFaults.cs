@@ -76,7 +76,7 @@ internal sealed class NewReplicaFault(string name, string what) : Fault(name, wh
         }
 
         report.Meets(replica.Id);
-        replica.Signal(chance.Next(2) == 0 ? LinuxCalls.ForceKill : LinuxCalls.Terminate);
+        replica.TrySignal(chance.Next(2) == 0 ? LinuxCalls.ForceKill : LinuxCalls.Terminate);
         await replica.GoneAsync();
         report.TookEffect($"it ended with exit code {replica.ExitCode}");
         Directory.Delete(context.Group.DataOf(replica), recursive: true);

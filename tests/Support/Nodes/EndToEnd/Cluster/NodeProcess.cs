@@ -1,20 +1,17 @@
 using System.Collections.Concurrent;
-using System.Diagnostics;
 using System.Runtime.InteropServices;
 using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd.Cluster;
 
 /// <summary>One node: a real process that can be killed, paused and started again on its data.</summary>
-internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
+internal sealed class NodeProcess(NodeSettings settings) : LaunchedProcess
 {
     private static readonly TimeSpan StopBound = TimeSpan.FromMinutes(4);
-    private static readonly ConcurrentDictionary<Process, byte> Running = [];
+    private static readonly ConcurrentDictionary<NodeProcess, byte> Running = [];
     private static readonly PosixSignalRegistration[] _ends;
 
     private readonly NodeLog _log = new();
-    private readonly List<Process> _former = [];
-    private volatile Process? _process;
 
     static NodeProcess()
     {
@@ -41,12 +38,6 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
     /// <summary>What it wrote, over all its lives.</summary>
     public NodeLog Log => _log;
 
-    /// <summary>Its process.</summary>
-    public int ProcessId => _process!.Id;
-
-    /// <summary>Whether the process runs (perhaps paused).</summary>
-    public bool IsUp => _process is { HasExited: false };
-
     /// <summary>Whether it runs and is not paused.</summary>
     public bool IsAwake => IsUp && !_isPaused;
 
@@ -68,35 +59,10 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
         Assert.False(IsUp, $"{Id} runs already");
         _log.Mark("started");
         var start = Program.With(settings.Arguments);
-        foreach (
-            var name in start
-                .Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal))
-                .ToList()
-        )
-        {
-            start.Environment.Remove(name);
-        }
-
-        foreach (var (name, value) in environment)
-        {
-            start.Environment[name] = value;
-        }
-
-        var process = new Process { StartInfo = start };
-        process.OutputDataReceived += (_, line) => _log.Add(line.Data);
-        process.ErrorDataReceived += (_, line) => _log.AddError(line.Data);
+        SetNodeEnvironment(start, environment);
         _isPaused = false;
-        process.Start();
-        Running.TryAdd(process, 0);
-        process.BeginOutputReadLine();
-        process.BeginErrorReadLine();
-        if (_process is { } former)
-        {
-            // Others may be looking at it: it is disposed of at the end.
-            _former.Add(former);
-        }
-
-        _process = process;
+        Running.TryAdd(this, 0);
+        Launch(start, _log.Add, _log.AddError);
     }
 
     /// <summary>Sends SIGKILL; it is gone when this returns.</summary>
@@ -148,12 +114,12 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
     /// <returns>Its exit code.</returns>
     public async Task<int> EndAsync()
     {
-        var ending = _process ?? throw new InvalidOperationException($"{Id} was never started");
         using var bound = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
         bound.CancelAfter(StopBound);
+        var code = 0;
         try
         {
-            await ending.WaitForExitAsync(bound.Token);
+            code = await WaitForExitAsync(bound.Token);
         }
         catch (OperationCanceledException) when (!TestContext.Current.CancellationToken.IsCancellationRequested)
         {
@@ -166,29 +132,16 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
             Client.Disconnect();
         }
 
-        Running.TryRemove(ending, out _);
-        _log.Mark($"ended with exit code {ending.ExitCode}");
-        return ending.ExitCode;
+        _log.Mark($"ended with exit code {code}");
+        return code;
     }
 
     /// <inheritdoc/>
-    public async ValueTask DisposeAsync()
+    public override async ValueTask DisposeAsync()
     {
         Client.Dispose();
-        _former.ForEach(former => former.Dispose());
-        if (_process is null)
-        {
-            return;
-        }
-
-        if (!_process.HasExited)
-        {
-            _process.Kill();
-        }
-
-        await _process.WaitForExitAsync(CancellationToken.None);
-        Running.TryRemove(_process, out _);
-        _process.Dispose();
+        await base.DisposeAsync();
+        Running.TryRemove(this, out _);
     }
 
     /// <summary>The node of this build, or another one: deploy/package makes some.</summary>
@@ -209,6 +162,6 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
     {
         Assert.True(IsUp, $"{Id} does not run");
         _log.Mark(mark);
-        Signals.Send(_process!.Id, signal);
+        Signals.Send(ProcessId, signal);
     }
 }
