@@ -26,9 +26,4 @@ internal sealed record SeriesDefinition(
     string[] Labels,
     int MaxLabelSets,
     double[] Buckets
-)
-{
-    /// <summary>The maximum number of time series that it produces.</summary>
-    /// <remarks>The three extra series of a histogram are the bucket <c>+Inf</c>, the sum and the count.</remarks>
-    public int MaxSeries => Kind == SeriesKind.Histogram ? MaxLabelSets * (Buckets.Length + 3) : MaxLabelSets;
-}
+);

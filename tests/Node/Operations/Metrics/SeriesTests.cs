@@ -78,7 +78,7 @@ public sealed partial class SeriesTests
     [Fact]
     public async Task There_are_no_more_of_them_than_the_file_says_whatever_clients_ask()
     {
-        var most = NodeFeatures.AllSeries.Sum(series => series.MaxSeries);
+        var most = NodeFeatures.AllSeries.Sum(MaxSeries);
         Assert.True(most <= MostSeries + OfSubscriptions, $"{most} series");
 
         await using var node = await BusyNodeAsync();
@@ -92,8 +92,12 @@ public sealed partial class SeriesTests
         }
 
         var scrape = await Scrape.OfAsync(node);
-        Assert.All(NodeFeatures.AllSeries, series => Assert.InRange(scrape.Count(series.Name), 1, series.MaxSeries));
+        Assert.All(NodeFeatures.AllSeries, series => Assert.InRange(scrape.Count(series.Name), 1, MaxSeries(series)));
         Assert.InRange(scrape.Series.Count, 200, 1000);
+
+        // The three extra series of a histogram are the bucket +Inf, the sum and the count.
+        static int MaxSeries(SeriesDefinition series) =>
+            series.MaxLabelSets * (series.Kind == SeriesKind.Histogram ? series.Buckets.Length + 3 : 1);
     }
 
     [Fact]
