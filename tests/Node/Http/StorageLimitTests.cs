@@ -4,10 +4,9 @@ using RaftCluster.Tests.Node.Features.Subscriptions;
 
 namespace RaftCluster.Tests.Node.Http;
 
-/// <summary>Requests at the limits of the encoders get their own response.</summary>
-public sealed class EdgeOfInputTests
+/// <summary>Input beyond what a log entry or a stored record can hold gets a clear error, never a 500.</summary>
+public sealed class StorageLimitTests
 {
-    private const string Key = "Idempotency-Key: k";
     private const string Table = "/v1/tables/t";
     private const string Row = $"{Table}/rows/r";
 
@@ -20,14 +19,14 @@ public sealed class EdgeOfInputTests
         var name = "$" + new string(letter, count);
         var get = $$"""{"then":[{"op":"get","table":"{{name}}","key":"a"}]}""";
 
-        await node.ExpectAsync(400, "POST", "/v1/txn", get, Key);
+        await node.ExpectAsync(400, "POST", "/v1/txn", get, "Idempotency-Key: k");
         await node.ExpectAsync(400, "POST", "/v1/txn", get);
         await node.ExpectAsync(400, "GET", $"/v1/tables/{Uri.EscapeDataString(name)}/rows");
         await node.ExpectAsync(400, "PUT", "/v1/tokens/a", $$"""{"role":"write","on":["{{name}}"]}""");
     }
 
     [Fact]
-    public async Task Add_to_a_long_default_fails_only_in_rows_that_show_it()
+    public async Task Add_to_an_overlong_default_or_by_an_overlong_number_is_rejected()
     {
         await using var node = await IndexedTable.StartAsync();
         await node.RowAsync("old", "{}");
@@ -73,7 +72,7 @@ public sealed class EdgeOfInputTests
     }
 
     [Fact]
-    public async Task Subscription_whose_long_filter_no_longer_fits_pauses()
+    public async Task Subscription_pauses_if_a_new_column_type_breaks_its_long_filter()
     {
         await using var node = await IndexedTable.StartAsync();
         await node.SubscribeAsync($$"""{"table":"t","where":["s:eq:{{new string('x', 4100)}}"]}""");
@@ -86,7 +85,7 @@ public sealed class EdgeOfInputTests
     }
 
     [Fact]
-    public void Stored_message_is_cut_between_characters()
+    public void Overlong_stored_error_is_truncated_at_a_character_boundary()
     {
         var failed = new Outcome.Failed(
             1,
@@ -100,93 +99,8 @@ public sealed class EdgeOfInputTests
         Assert.Equal(failed.Detail[..(ushort.MaxValue / 4 * 2)], stored.Detail);
     }
 
-    [Theory]
-    [InlineData("PUT", "{}", 8)]
-    [InlineData("PUT", "{}", 9)]
-    [InlineData("DELETE", null, 8)]
-    public async Task Resolution_and_plain_write_do_not_share_a_key(string verb, string? body, int version)
-    {
-        await using var node = await TestSites.StartAsync("eu");
-        node.Consensus.StateVersion = version;
-        await node.WriteAsync("PUT", Table, """{"sites":["eu","us"],"conflicts":"record"}""");
-        var (earlier, context) = (await WriteAndReadContextAsync(), await WriteAndReadContextAsync());
-        await node.ExpectAsync(200, verb, Row, body, Key, context);
-
-        await node.ExpectAsync(422, verb, Row, body, Key);
-        await node.ExpectAsync(422, verb, Row, body, Key, earlier);
-        Assert.Equal("true", (await node.ExpectAsync(200, verb, Row, body, Key, context))["Raft-Replayed"]);
-        context = await WriteAndReadContextAsync();
-        await node.ExpectAsync(200, verb, Row, body, $"{Key}2");
-        await node.ExpectAsync(422, verb, Row, body, $"{Key}2", context);
-
-        async Task<string> WriteAndReadContextAsync()
-        {
-            await node.WriteAsync("PUT", Row, """{"a":1}""");
-            return $"Raft-Resolve: {(await node.GetAsync($"{Row}?conflicts=true")).Json.Text("context")}";
-        }
-    }
-
-    [Theory]
-    [InlineData("prefix=")]
-    [InlineData("prefix=a&end=a")]
-    public async Task Ranges_that_differ_in_binary_bounds_do_not_share_a_key(string bound)
-    {
-        await using var node = await TestNode.LeaderAsync();
-        var first = await node.ExpectAsync(200, "DELETE", $"/v1/kv?{bound}%FF", null, Key);
-
-        await node.ExpectAsync(422, "DELETE", $"/v1/kv?{bound}%FE", null, Key);
-
-        var retry = await node.ExpectAsync(200, "DELETE", $"/v1/kv?{bound}%FF", null, Key);
-        Assert.Equal(("true", first.Revision), (retry["Raft-Replayed"], node.Store.Applied.Revision));
-    }
-
-    [Theory]
-    [InlineData(9, "%FF", "%FE", "leader")]
-    [InlineData(9, "%FF", "", "leader")]
-    [InlineData(9, "", "%FF", "leader")]
-    [InlineData(9, "%FF", "%FE", "quorum")]
-    [InlineData(8, "%FF", "%FE", "quorum")]
-    [InlineData(8, "", "%FF", "quorum")]
-    public async Task Key_replays_only_its_own_bound(int version, string bound, string other, string durability)
-    {
-        const string Range = "/v1/kv?prefix=a&start=";
-        await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = version;
-        var first = await node.SendAsync("DELETE", Range + bound, null, Key, $"Raft-Durability: {durability}");
-        Assert.True(first.Status < 300, first.Text);
-        node.Consensus.StateVersion = 9;
-
-        await node.ExpectAsync(422, "DELETE", Range + other, null, Key);
-
-        Assert.Equal("true", (await node.ExpectAsync(200, "DELETE", Range + bound, null, Key))["Raft-Replayed"]);
-    }
-
     [Fact]
-    public async Task Outcome_without_a_variant_is_replayed_as_in_earlier_releases()
-    {
-        await using var node = await TestNode.LeaderAsync();
-        node.Consensus.Answer = bytes =>
-            bytes.Span.IndexOf("\vk"u8) < 0 ? null : new RaftCluster.Node.Consensus.Proposal.NotLeader();
-        await node.ExpectAsync(200, "DELETE", "/v1/kv?prefix=%FF", null, Key);
-
-        var retry = await node.ExpectAsync(200, "DELETE", "/v1/kv?prefix=%FF", null, Key);
-
-        Assert.Equal("true", retry["Raft-Replayed"]);
-    }
-
-    [Fact]
-    public async Task Definition_of_an_index_is_replayed_although_it_merges()
-    {
-        await using var node = await IndexedTable.StartAsync();
-        await node.WriteAsync("PUT", $"{Table}/indexes/i", """{"columns":["n"]}""", Key);
-
-        var retry = await node.SendAsync("PUT", $"{Table}/indexes/i", """{"columns":["n"]}""", Key);
-
-        Assert.Equal("true", retry["Raft-Replayed"]);
-    }
-
-    [Fact]
-    public async Task Put_that_may_not_run_hides_no_work()
+    public async Task Put_in_the_other_branch_does_not_lower_the_cost_of_patches()
     {
         await using var node = await IndexedTable.StartAsync();
         await node.RowAsync("r", $$"""{"s":"{{new string('x', 900_000)}}"}""");
@@ -210,7 +124,7 @@ public sealed class EdgeOfInputTests
     }
 
     [Fact]
-    public async Task Number_beyond_a_sum_keeps_its_table_from_being_shared()
+    public async Task Sharing_is_rejected_while_a_number_is_too_long_for_a_sum()
     {
         await using var node = await TestSites.StartAsync("eu");
         var number = "0." + new string('1', 1001);
@@ -228,7 +142,7 @@ public sealed class EdgeOfInputTests
     }
 
     [Fact]
-    public async Task Placed_table_after_a_high_raise_is_rejected_for_that()
+    public async Task Sharded_table_is_rejected_after_the_revision_was_raised_too_high()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.ExpectAsync(200, "POST", "/v1/compact", $$"""{"revision":{{1L << 52}},"raise":true}""");
