@@ -30,11 +30,18 @@ internal static class Fields
         writer.Key(key);
     }
 
-    public static byte[] ReadKey(this scoped ref SpanReader reader, int minLength = 1)
+    public static byte[] ReadKey(this scoped ref SpanReader reader, int minLength = 1) =>
+        reader.ReadKeySpan(minLength).ToArray();
+
+    /// <summary>Reads a key, which is copied unless the reader is <see cref="SpanReader.InPlace"/>.</summary>
+    public static ReadOnlyMemory<byte> ReadKeyInPlace(this scoped ref SpanReader reader) =>
+        reader.LastRead(reader.ReadKeySpan(minLength: 1).Length);
+
+    private static ReadOnlySpan<byte> ReadKeySpan(this scoped ref SpanReader reader, int minLength)
     {
         var key = reader.Key("key");
         reader.Require(key.Length >= minLength && key.Length <= MaxLengthFor(minLength), "key length is out of range");
-        return key.ToArray();
+        return key;
     }
 
     public static void WriteColumn(this ByteWriter writer, string column) =>

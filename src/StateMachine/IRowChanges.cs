@@ -32,6 +32,13 @@ internal interface IRowChanges
     /// </summary>
     void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key);
 
+    /// <summary>
+    /// Announces that this transaction will write many new rows between two keys, inclusive, and that nobody will read
+    /// them soon. One short scan then replaces their lookups. This affects only speed.
+    /// </summary>
+    /// <returns>False if the range has too many rows for that, which can differ between nodes.</returns>
+    bool TryExpectNew(ReadOnlySpan<byte> table, ReadOnlySpan<byte> first, ReadOnlySpan<byte> last);
+
     /// <summary>Looks up a row, and selects it for <see cref="Write"/> or <see cref="Remove"/>.</summary>
     RowMetadata Find(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key);
 

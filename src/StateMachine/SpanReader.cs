@@ -107,11 +107,11 @@ public ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     }
 
     /// <summary>Length:u32 and bytes. They are copied, unless the reader is <see cref="InPlace"/>.</summary>
-    public ReadOnlyMemory<byte> LongMemory(string field)
-    {
-        var bytes = LongSlice(field);
-        return _memory.IsEmpty ? bytes.ToArray() : _memory.Slice(_offset - bytes.Length, bytes.Length);
-    }
+    public ReadOnlyMemory<byte> LongMemory(string field) => LastRead(LongSlice(field).Length);
+
+    /// <summary>The last bytes that were read. They are copied, unless the reader is <see cref="InPlace"/>.</summary>
+    public readonly ReadOnlyMemory<byte> LastRead(int length) =>
+        _memory.IsEmpty ? _source.Slice(_offset - length, length).ToArray() : _memory.Slice(_offset - length, length);
 
     /// <summary>Length:u32 and bytes, copied.</summary>
     public byte[] LongBytes(string field = AnyField) => LongSlice(field).ToArray();

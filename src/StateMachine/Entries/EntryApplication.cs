@@ -16,6 +16,7 @@ namespace RaftCluster.StateMachine;
 /// Refusals      FindRejection checks quotas, unique indexes and the rules of shared tables
 /// Retries       stores and replays the outcomes under idempotency keys
 /// Ranges        Clear removes a whole range at once; ClearAbandonedEntries empties dropped or failed indexes
+/// Builds        TryFillIndex writes the entries of a new index without an overlay
 /// Sites         MergeChanges applies the changes of another site
 /// Imports       Import replays the revisions of another store
 /// </code>
@@ -198,7 +199,7 @@ internal sealed partial class EntryApplication
                     transaction.Transaction.Then,
                     fences
                 ),
-                CommandKind.Transaction => Transact(ref position, transaction.Transaction!, fences),
+                CommandKind.Transaction => TryFillIndex(ref position, transaction.Transaction!) ?? Transact(ref position, transaction.Transaction!, fences),
                 CommandKind.Clear => Clear(ref position, transaction.Clearing!, fences),
                 _ => throw new InvariantException($"unknown command {transaction.Kind}"),
             }

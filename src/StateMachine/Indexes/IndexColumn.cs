@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using System.Text.Json;
 using RaftCluster.Shared;
 
@@ -63,21 +62,18 @@ public sealed record IndexColumn(string Name, string Type, bool ShowsNull, byte[
         (Type, ShowsNull) == (other.Type, other.ShowsNull) && Otherwise.AsSpan().SequenceEqual(other.Otherwise);
 
     /// <summary>The column's <see cref="IndexValue"/> in a stored row.</summary>
-    internal byte[] ValueIn(JsonElement row) =>
-        row.ValueKind == JsonValueKind.Object && row.TryGetProperty(Name, out var value) && IsValueOfColumn(value)
-            ? IndexValue.Of(value)
-            : Otherwise;
+    /// <param name="json">What the row has under the column's name; empty for nothing.</param>
+    internal byte[] ValueOf(ReadOnlySpan<byte> json) =>
+        !json.IsEmpty && IsValueOfColumn(json) ? IndexValue.OfValid(json) : Otherwise;
 
-    private bool IsValueOfColumn(JsonElement value) =>
-        value.ValueKind switch
+    private bool IsValueOfColumn(ReadOnlySpan<byte> json) =>
+        (char)json[0] switch
         {
-            JsonValueKind.String when Type == StoredTime.Format => StoredTime.Matches(
-                JsonMarshal.GetRawUtf8Value(value)
-            ),
-            JsonValueKind.String => Type == "string",
-            JsonValueKind.Number => Type == "number",
-            JsonValueKind.True or JsonValueKind.False => Type == "boolean",
-            JsonValueKind.Null => ShowsNull,
-            _ => false,
+            '"' when Type == StoredTime.Format => StoredTime.Matches(json),
+            '"' => Type == "string",
+            't' or 'f' => Type == "boolean",
+            'n' => ShowsNull,
+            '{' or '[' => false,
+            _ => Type == "number",
         };
 }

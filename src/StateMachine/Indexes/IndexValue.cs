@@ -63,19 +63,29 @@ public static class IndexValue
     }
 
     internal static byte[] Of(JsonElement value) =>
-        value.ValueKind switch
+        OfValid(value.ValueKind == JsonValueKind.Undefined ? default : JsonMarshal.GetRawUtf8Value(value));
+
+    /// <param name="json">One valid value without space around it; empty for none.</param>
+    internal static byte[] OfValid(ReadOnlySpan<byte> json) =>
+        json switch
         {
-            JsonValueKind.False => [(byte)Tag.False],
-            JsonValueKind.True => [(byte)Tag.True],
-            JsonValueKind.Number => OfNumber(JsonMarshal.GetRawUtf8Value(value)),
-            JsonValueKind.String => Join([(byte)Tag.Text], Utf8Of(value)),
+            [(byte)'f', ..] => [(byte)Tag.False],
+            [(byte)'t', ..] => [(byte)Tag.True],
+            [(byte)'-' or (>= (byte)'0' and <= (byte)'9'), ..] => OfNumber(json),
+            [(byte)'"', ..] => Join([(byte)Tag.Text], Utf8Of(json)),
             _ => [(byte)Tag.Null],
         };
 
-    private static ReadOnlySpan<byte> Utf8Of(JsonElement text)
+    private static ReadOnlySpan<byte> Utf8Of(ReadOnlySpan<byte> text)
     {
-        var raw = JsonMarshal.GetRawUtf8Value(text)[1..^1];
-        return raw.Contains((byte)'\\') ? Encoding.UTF8.GetBytes(text.GetString()!) : raw;
+        if (!text.Contains((byte)'\\'))
+        {
+            return text[1..^1];
+        }
+
+        var reader = new Utf8JsonReader(text);
+        reader.Read();
+        return Encoding.UTF8.GetBytes(reader.GetString()!);
     }
 
     private static byte[] OfNumber(ReadOnlySpan<byte> json)

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.StateMachine.Json;
@@ -41,6 +42,14 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
 
     // Every list with a filter needs its table's indexes.
     private static readonly Decoded?[] Recent = new Decoded?[61];
+
+    private readonly byte[][] _names = NamesOf(Columns);
+
+    public ImmutableArray<IndexColumn> Columns
+    {
+        get;
+        init => (field, _names) = (value, NamesOf(value));
+    } = Columns;
 
     /// <summary>The system table of its entries.</summary>
     public string Entries { get; } = SystemTables.EntriesOf(Id);
@@ -121,15 +130,28 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
         IsUnique == isUnique && Columns.Select(static column => column.Name).SequenceEqual(columns);
 
     /// <summary>The key of a row's entry; null for an empty value, which stands for no row.</summary>
-    public byte[]? EntryOf(ReadOnlySpan<byte> key, ReadOnlyMemory<byte> value)
+    public byte[]? EntryOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        using var json = value.IsEmpty ? null : UserJson.TryParse(value);
-        return value.IsEmpty ? null : EntryOf(key, json?.RootElement ?? default, out _);
+        if (value.IsEmpty)
+        {
+            return null;
+        }
+
+        Span<Range> found = stackalloc Range[_names.Length];
+        UserJson.FindProperties(value, _names, found);
+        var (entry, isExclusive) = (new ByteWriter(), IsUnique);
+        for (var at = 0; at < found.Length; at++)
+        {
+            Append(entry, Columns[at].ValueOf(value[found[at]]), ref isExclusive);
+        }
+
+        entry.Bytes(isExclusive ? default : key);
+        return entry.End();
     }
 
     /// <summary>Whether an entry belongs to a row, which may be absent.</summary>
     public bool IsEntryOf(ReadOnlySpan<byte> entry, Row? row) =>
-        row is not null && entry.SequenceEqual(EntryOf(row.Key.Span, row.Value));
+        row is not null && entry.SequenceEqual(EntryOf(row.Key.Span, row.Value.Span));
 
     /// <summary>The row that an entry names; null if it is gone. It may have other values by now.</summary>
     /// <remarks>A row that returns after a range delete rewrites its entry, so an older one needs no lookup.</remarks>
@@ -143,15 +165,18 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
     /// row's key is left out unless a value is null, so that one look-up finds the row that has these values. Such an
     /// entry is called exclusive.
     /// </summary>
+    /// <param name="row">A parsed row, which serves all indexes of its table.</param>
     internal byte[] EntryOf(ReadOnlySpan<byte> key, JsonElement row, out bool isExclusive)
     {
         isExclusive = IsUnique;
         var entry = new ByteWriter();
         foreach (var column in Columns)
         {
-            var value = column.ValueIn(row);
-            isExclusive &= !IndexValue.IsNull(value);
-            entry.Bytes(value);
+            var json =
+                row.ValueKind == JsonValueKind.Object && row.TryGetProperty(column.Name, out var value)
+                    ? JsonMarshal.GetRawUtf8Value(value)
+                    : default;
+            Append(entry, column.ValueOf(json), ref isExclusive);
         }
 
         entry.Bytes(isExclusive ? default : key);
@@ -222,6 +247,15 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
     /// <summary>Adds it to a table's indexes, in the place of any that has its name.</summary>
     internal void Store(Overlay rows, string table) =>
         Store(rows, table, Of(rows, table).Where(other => other.Name != Name).Append(this));
+
+    private static byte[][] NamesOf(ImmutableArray<IndexColumn> columns) =>
+        [.. columns.Select(static column => Encoding.UTF8.GetBytes(column.Name))];
+
+    private static void Append(ByteWriter entry, byte[] value, ref bool isExclusive)
+    {
+        isExclusive &= !IndexValue.IsNull(value);
+        entry.Bytes(value);
+    }
 
     private static TableIndex ReadOne(ref SpanReader reader)
     {

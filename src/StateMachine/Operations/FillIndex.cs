@@ -38,7 +38,7 @@ public abstract partial record Operation
             var entries = ImmutableArray.CreateBuilder<IndexEntry>(reader.U16("entry count"));
             while (entries.Count < entries.Capacity)
             {
-                entries.Add(new IndexEntry(reader.ReadKey(), reader.ReadKey()));
+                entries.Add(new IndexEntry(reader.ReadKeyInPlace(), reader.ReadKeyInPlace()));
             }
 
             return new FillIndex(table, index, readAt, entries.MoveToImmutable(), reader.Flag("last"));
@@ -61,23 +61,32 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
-            var index = TableIndex.Of(rows, Table).FirstOrDefault(each => each.Id == Index);
-            if (index is not { State: IndexState.Building })
+            if (FindBuilding(rows) is not { } index)
             {
                 return new OperationResult.Merged(Changed: false);
             }
 
-            var outdated = context.Indexed?.OutdatedEntriesOf(Index);
-            var current = Entries.RemoveAll(entry =>
-                outdated?.IsUnchanged(entry.Key.Span, ReadAt) != true
-                && !index.IsEntryOf(entry.Key.Span, rows.Find(Table, entry.Row.Span))
-            );
+            var current = CurrentEntries(rows, index, context.Indexed);
             if (index.Add(rows, Table, current.AsSpan(), IsLast) is { State: not IndexState.Building } ended)
             {
                 ended.Store(rows, Table);
             }
 
             return new OperationResult.Merged(Changed: true);
+        }
+
+        /// <summary>Its index; null unless that is being built.</summary>
+        internal TableIndex? FindBuilding(Overlay rows) =>
+            TableIndex.Of(rows, Table).FirstOrDefault(each => each.Id == Index && each.State == IndexState.Building);
+
+        /// <summary>The entries that their rows still have.</summary>
+        internal ImmutableArray<IndexEntry> CurrentEntries(Overlay rows, TableIndex index, IndexedTables? indexed)
+        {
+            var outdated = indexed?.OutdatedEntriesOf(Index);
+            return Entries.RemoveAll(entry =>
+                outdated?.IsUnchanged(entry.Key.Span, ReadAt) != true
+                && !index.IsEntryOf(entry.Key.Span, rows.Find(Table, entry.Row.Span))
+            );
         }
 
         private protected override string Details() => $"{BytesText.Format(Table)} {Index} by {Entries.Length} entries";

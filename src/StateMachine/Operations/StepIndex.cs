@@ -106,7 +106,7 @@ public abstract partial record Operation
             List<IndexEntry> entries = [];
             foreach (var key in Keys)
             {
-                if (rows.Find(Table, key.Span) is { } row && index.EntryOf(key.Span, row.Value) is { } entry)
+                if (rows.Find(Table, key.Span) is { } row && index.EntryOf(key.Span, row.Value.Span) is { } entry)
                 {
                     entries.Add(new IndexEntry(entry, key));
                 }

@@ -76,20 +76,20 @@ internal sealed class CountedChanges
     /// <summary>Writes the keys in order, each once, with the sum of its deltas.</summary>
     public void WriteTo(CountRunWriter writer)
     {
-        _keys.Sort((one, other) => KeyOf(one).SequenceCompareTo(KeyOf(other)));
-        for (var at = 0; at < _keys.Count; )
+        int[] order = [.. Enumerable.Range(0, _keys.Count)];
+        new KeySort().Sort(order, KeyAt);
+        for (var at = 0; at < order.Length; )
         {
-            var key = KeyOf(_keys[at]);
+            var key = KeyAt(order[at]);
             var delta = 0;
-            for (; at < _keys.Count && KeyOf(_keys[at]).SequenceEqual(key); at++)
+            for (; at < order.Length && KeyAt(order[at]).SequenceEqual(key); at++)
             {
-                delta += _keys[at].Delta;
+                delta += _keys[order[at]].Delta;
             }
 
             writer.Add(key, delta);
         }
     }
 
-    private ReadOnlySpan<byte> KeyOf((int Offset, int Length, int Delta) key) =>
-        _bytes.WrittenSpan.Slice(key.Offset, key.Length);
+    private ReadOnlySpan<byte> KeyAt(int at) => _bytes.WrittenSpan.Slice(_keys[at].Offset, _keys[at].Length);
 }

@@ -51,6 +51,11 @@ internal sealed partial class RowChanges(
     // Whether the current transaction has called Expect.
     private bool _hasTransactionPrefetched;
 
+    // The range in which the current transaction writes new rows, and whether the found row is one. Those bypass the
+    // cache, from which they would only evict the rows of clients.
+    private SparseRange? _newRows;
+    private bool _isFoundNew;
+
     // Rows and the counts of leases go to their caches at once, before the entry is written.
     private bool _isCacheAheadOfStore;
 
@@ -100,6 +105,7 @@ internal sealed partial class RowChanges(
     {
         _isLastTransaction = isLast;
         _hasTransactionPrefetched = false;
+        _newRows = null;
     }
 
     /// <summary>Announces that a row will be looked up, so that it is prefetched together with others.</summary>
@@ -119,6 +125,13 @@ internal sealed partial class RowChanges(
         }
     }
 
+    public bool TryExpectNew(ReadOnlySpan<byte> table, ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
+    {
+        var (from, to) = RowKey.Range(table, new KeyRange(first.ToArray(), (byte[])[.. last, 0]));
+        _newRows = SparseRange.TryRead(database, from, to);
+        return _newRows is not null;
+    }
+
     /// <summary>Looks up a row, and selects it for a write or a removal.</summary>
     public RowMetadata Find(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
@@ -135,9 +148,15 @@ internal sealed partial class RowChanges(
 
     private void Select(ReadOnlySpan<byte> rowKey)
     {
+        _isFoundNew = false;
         if (_pending.TryGet(rowKey, out var pending))
         {
             _found.SelectCopied(pending.Metadata, pending.Record);
+        }
+        else if (_newRows?.Lacks(rowKey) == true)
+        {
+            _isFoundNew = true;
+            _found.BecomeAbsent();
         }
         else if (_cache.Find(rowKey) is { } position)
         {
@@ -184,8 +203,11 @@ internal sealed partial class RowChanges(
 
         // Release the found row first, because updating the cache overwrites or frees its record.
         _found.Release();
-        _isCacheAheadOfStore = true;
-        _cache.Set(rowKey, record.Span);
+        if (!_isFoundNew)
+        {
+            _isCacheAheadOfStore = true;
+            _cache.Set(rowKey, record.Span);
+        }
     }
 
     /// <summary>Stores the found row's version, which a write replaces, for reads at old revisions.</summary>
@@ -308,6 +330,7 @@ internal sealed partial class RowChanges(
         _usesFormer = database.UsesFormer;
         _pending.Clear();
         _fetched.Clear();
+        _newRows = null;
         _leases.Clear();
         _deltaCounts.Clear();
         _arena.Reset();

@@ -88,7 +88,7 @@ internal sealed class DuplicateSearch(string table, string name) : GatedRead
                     await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
                 }
 
-                var entry = index.EntryOf(row.Key.Span, row.Value)!;
+                var entry = index.EntryOf(row.Key.Span, row.Value.Span)!;
                 var hash = XxHash3.HashToUInt64(entry);
                 if ((long)(hash >> 32) % parts == part)
                 {

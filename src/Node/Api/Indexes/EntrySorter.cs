@@ -19,44 +19,42 @@ internal sealed class EntrySorter(string folder, int runBytes) : IDisposable
     private const int HeaderLength = 4 * sizeof(int);
     private const int FileBufferBytes = 64 << 10;
 
-    private static readonly Comparer<IEnumerator<IndexEntry>> _byCurrent = Comparer<IEnumerator<IndexEntry>>.Create(
-        static (one, other) =>
-            one.Current.Key.Span.SequenceCompareTo(other.Current.Key.Span) is not 0 and var order
-                ? order
-                : one.Current.Row.Span.SequenceCompareTo(other.Current.Row.Span)
-    );
-
     private readonly ArrayBufferWriter<byte> _records = new();
     private readonly List<int> _offsets = [];
+    private readonly KeySort _sort = new();
     private readonly List<(long Start, long End)> _runs = [];
     private FileStream? _file;
 
     /// <summary>Adds an entry. Rows must come in the order of their keys, which equal entries then keep.</summary>
-    public void Add(IndexEntry entry)
+    /// <param name="row">The key of its row.</param>
+    /// <param name="rowBytes">The length of that row's value.</param>
+    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row, int rowBytes)
     {
-        if (_offsets.Count > 0 && _records.WrittenCount + HeaderLength + entry.Length > runBytes)
+        var length = HeaderLength + key.Length + row.Length;
+        if (_offsets.Count > 0 && _records.WrittenCount + length > runBytes)
         {
             Spill();
         }
 
         _offsets.Add(_records.WrittenCount);
-        ReadOnlySpan<int> header = [entry.Key.Length, entry.Row.Length, entry.RowBytes, ChecksumOf(entry)];
-        _records.Write(MemoryMarshal.AsBytes(header));
-        _records.Write(entry.Key.Span);
-        _records.Write(entry.Row.Span);
+        var record = _records.GetSpan(length);
+        MemoryMarshal.AsBytes([key.Length, row.Length, rowBytes, ChecksumOf(key, row)]).CopyTo(record);
+        key.CopyTo(record[HeaderLength..]);
+        row.CopyTo(record[(HeaderLength + key.Length)..]);
+        _records.Advance(length);
     }
 
     /// <summary>Returns all entries in order. None may be added afterwards.</summary>
     public IEnumerable<IndexEntry> Merge()
     {
         SortRun();
-        var heads = new PriorityQueue<IEnumerator<IndexEntry>, IEnumerator<IndexEntry>>(_byCurrent);
+        var heads = new PriorityQueue<Head, Head>(new ByCurrent());
         var inMemory = _offsets.Select(offset => EntryIn(_records.WrittenMemory[offset..]));
-        foreach (var run in _runs.Select(ReadRun).Append(inMemory).Select(static run => run.GetEnumerator()))
+        foreach (var head in _runs.Select(ReadRun).Append(inMemory).Select(static run => new Head(run.GetEnumerator())))
         {
-            if (run.MoveNext())
+            if (head.MoveNext())
             {
-                heads.Enqueue(run, run);
+                heads.Enqueue(head, head);
             }
         }
 
@@ -86,8 +84,8 @@ internal sealed class EntrySorter(string folder, int runBytes) : IDisposable
     private static ReadOnlySpan<byte> KeyIn(ReadOnlySpan<byte> record) =>
         record.Slice(HeaderLength, BitConverter.ToInt32(record));
 
-    private static int ChecksumOf(IndexEntry entry) =>
-        (int)((31 * XxHash3.HashToUInt64(entry.Key.Span)) + XxHash3.HashToUInt64(entry.Row.Span));
+    private static int ChecksumOf(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row) =>
+        (int)((31 * XxHash3.HashToUInt64(key)) + XxHash3.HashToUInt64(row));
 
     private static int LengthOf(ReadOnlySpan<byte> record) =>
         HeaderLength + BitConverter.ToInt32(record) + BitConverter.ToInt32(record[sizeof(int)..]);
@@ -102,14 +100,7 @@ internal sealed class EntrySorter(string folder, int runBytes) : IDisposable
     }
 
     private void SortRun() =>
-        _offsets.Sort(
-            (one, other) =>
-            {
-                var records = _records.WrittenSpan;
-                var order = KeyIn(records[one..]).SequenceCompareTo(KeyIn(records[other..]));
-                return order != 0 ? order : one - other;
-            }
-        );
+        _sort.Sort(CollectionsMarshal.AsSpan(_offsets), offset => KeyIn(_records.WrittenSpan[offset..]));
 
     private void Spill()
     {
@@ -152,10 +143,31 @@ internal sealed class EntrySorter(string folder, int runBytes) : IDisposable
 
             var entry = EntryIn(block);
             var checksum = BitConverter.ToInt32(block.Span[(HeaderLength - sizeof(int))..]);
-            Expect.That(checksum == ChecksumOf(entry), "a file keeps what was written to it");
+            Expect.That(checksum == ChecksumOf(entry.Key.Span, entry.Row.Span), "a file keeps what was written to it");
             yield return entry;
             block = block[length..];
             at += length;
         }
+    }
+
+    /// <summary>A run, with the first of its entries that the merge has not returned.</summary>
+    private sealed class Head(IEnumerator<IndexEntry> run)
+    {
+        public IndexEntry Current { get; private set; }
+
+        public bool MoveNext()
+        {
+            var hasNext = run.MoveNext();
+            Current = hasNext ? run.Current : default;
+            return hasNext;
+        }
+    }
+
+    private sealed class ByCurrent : IComparer<Head>
+    {
+        public int Compare(Head? one, Head? other) =>
+            one!.Current.Key.Span.SequenceCompareTo(other!.Current.Key.Span) is not 0 and var order
+                ? order
+                : one.Current.Row.Span.SequenceCompareTo(other.Current.Row.Span);
     }
 }

@@ -148,7 +148,7 @@ internal sealed class IndexVerification(string table, string name) : GatedRead
 
             // Compute the expected entry from the row as clients see it, and not from its stored form as the index
             // does. Otherwise a mistake in reading stored rows would be repeated here, and go unnoticed.
-            var entry = index.EntryOf(row.Key.Span, form.ValueOf(row));
+            var entry = index.EntryOf(row.Key.Span, form.ValueOf(row).Span);
             matched += view.Get(index.Entries, entry, revision)?.Value.Span.SequenceEqual(row.Key.Span) == true ? 1 : 0;
             rows++;
         }

@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Api;
 /// <param name="start">The rows before this key have their entries.</param>
 internal sealed class SortedBuild(NodeServices node, string table, ReadOnlyMemory<byte> start) : IDisposable
 {
-    /// <summary>Other writes wait while a step is applied.</summary>
-    public const int EntriesPerStep = 1000;
+    /// <summary>Other writes wait while a step is applied. More would also fill the large object heap.</summary>
+    public const int EntriesPerStep = 2000;
 
     private const int BytesPerStep = 256 << 10;
 
@@ -62,9 +62,9 @@ internal sealed class SortedBuild(NodeServices node, string table, ReadOnlyMemor
             }
 
             bytes += IRowMeter.BytesPerKey + key.Length + value.Length;
-            if (index.EntryOf(key, value.ToArray()) is { } entry)
+            if (index.EntryOf(key, value) is { } entry)
             {
-                _sorter.Add(new IndexEntry(entry, key.ToArray()) { RowBytes = value.Length });
+                _sorter.Add(entry, key, value.Length);
             }
 
             return true;
@@ -86,9 +86,10 @@ internal sealed class SortedBuild(NodeServices node, string table, ReadOnlyMemor
                 return new(table, index.Id, revision, [.. entries], IsLast: true);
             }
 
-            var (key, row) = sorted.Current;
-            bytes += sorted.Current.Length;
-            rowBytes += sorted.Current.RowBytes;
+            var entry = sorted.Current;
+            var (key, row) = entry;
+            bytes += entry.Length;
+            rowBytes += entry.RowBytes;
 
             // An earlier leader has added entries in this order, so the first missing one ends the search for them.
             var isAdded =
@@ -97,7 +98,7 @@ internal sealed class SortedBuild(NodeServices node, string table, ReadOnlyMemor
             var isUnchanged = outdated?.IsUnchanged(key.Span, _begunAt) == true;
             if (!isAdded && (isUnchanged || index.IsEntryOf(key.Span, rows.Get(table, row.Span, revision))))
             {
-                entries.Add(sorted.Current);
+                entries.Add(entry);
             }
         }
 

@@ -130,7 +130,7 @@ internal sealed class EnsurePlan
         && rows.Get(_wanted.Name, one, Revision) is { } row
         && IndexRules.FindColumns(DefinitionToStore(), define.Columns, out var columns) is null
         && (failed with { Columns = columns }) is var index
-        && index.IsEntryOf(index.EntryOf(one, row.Value), rows.Get(_wanted.Name, other, Revision));
+        && index.IsEntryOf(index.EntryOf(one, row.Value.Span), rows.Get(_wanted.Name, other, Revision));
 
     private byte[] DefinitionToStore()
     {

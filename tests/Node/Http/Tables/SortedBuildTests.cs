@@ -8,7 +8,7 @@ namespace RaftCluster.Tests.Node.Http;
 
 public sealed class SortedBuildTests
 {
-    private const int Rows = 3500;
+    private const int Rows = SortedBuild.EntriesPerStep * 7 / 2;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -160,7 +160,7 @@ public sealed class SortedBuildTests
             ))
             .ToList();
 
-        entries.ForEach(sorter.Add);
+        entries.ForEach(entry => sorter.Add(entry.Key.Span, entry.Row.Span, rowBytes: 0));
 
         Assert.Equal(entries.Select(TextOf).Order(StringComparer.Ordinal), sorter.Merge().ToList().Select(TextOf));
         // Wine keeps the name of a deleted file until it is closed.
