@@ -35,16 +35,17 @@ internal sealed class FetchedRows(Database database)
         }
     }
 
-    /// <summary>Returns true if the row was prefetched. An absent row has no record.</summary>
-    public bool TryGet(ReadOnlySpan<byte> rowKey, out PendingRow row)
+    /// <summary>Fetches the rows that are still queued.</summary>
+    public void Complete()
     {
         if (_expectedCount > 0)
         {
             Fetch();
         }
-
-        return _rows.TryGet(rowKey, out row);
     }
+
+    /// <summary>Returns true if the row was prefetched. An absent row has no record.</summary>
+    public bool TryGet(ReadOnlySpan<byte> rowKey, out PendingRow row) => _rows.TryGet(rowKey, out row);
 
     /// <summary>Empties the buffer if it is more than half full, for the next transaction's rows.</summary>
     public void ClearIfHalfFull()
@@ -65,8 +66,13 @@ internal sealed class FetchedRows(Database database)
 
     private void Fetch()
     {
-        var keys = _expected.AsSpan(0, _expectedCount);
+        var keys = WithoutCached(_expected.AsSpan(0, _expectedCount));
         _expectedCount = 0;
+        if (keys.IsEmpty)
+        {
+            return;
+        }
+
         Span<PinnedValue> found = stackalloc PinnedValue[keys.Length];
         try
         {
@@ -94,6 +100,21 @@ internal sealed class FetchedRows(Database database)
                 value.Dispose();
             }
         }
+    }
+
+    private Span<Range> WithoutCached(Span<Range> keys)
+    {
+        database.WrittenRows.Prefetch(Bytes, keys);
+        var count = 0;
+        foreach (var key in keys)
+        {
+            if (database.WrittenRows.Find(Bytes.AsSpan(key)) is null)
+            {
+                keys[count++] = key;
+            }
+        }
+
+        return keys[..count];
     }
 
     /// <summary>Appends bytes to the buffer and returns their position; null if they do not fit.</summary>

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -51,6 +52,17 @@ internal sealed unsafe class RowArena(long maxBytes)
     }
 
     public ReadOnlySpan<byte> RecordAt(ulong position) => RecordAfter(HeaderAt(position));
+
+    /// <summary>Starts to load the beginning of a row into the CPU's cache. Only for x86.</summary>
+    public void Prefetch(ulong position)
+    {
+        const int lineBytes = 64;
+        var start = (byte*)HeaderAt(position);
+        for (var line = 0; line < 6; line++)
+        {
+            Sse.Prefetch0(start + (line * lineBytes));
+        }
+    }
 
     /// <summary>Copies a row of at most <see cref="WrittenRowCache.MaxRowLength"/> bytes into the arena.</summary>
     /// <returns>Its position.</returns>

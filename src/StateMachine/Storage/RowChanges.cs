@@ -119,10 +119,7 @@ internal sealed partial class RowChanges(
             _hasTransactionPrefetched = true;
         }
 
-        if (_cache.Find(rowKey) is null)
-        {
-            _fetched.Expect(rowKey);
-        }
+        _fetched.Expect(rowKey);
     }
 
     public bool TryExpectNew(ReadOnlySpan<byte> table, ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
@@ -148,6 +145,7 @@ internal sealed partial class RowChanges(
 
     private void Select(ReadOnlySpan<byte> rowKey)
     {
+        _fetched.Complete();
         _isFoundNew = false;
         if (_pending.TryGet(rowKey, out var pending))
         {

@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
+using System.Runtime.Intrinsics.X86;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -53,6 +54,38 @@ internal sealed unsafe class WrittenRowCache(long maxBytes)
     {
         var slot = SlotOf(rowKey, XxHash3.HashToUInt64(rowKey));
         return slot is null ? null : PositionIn(*slot);
+    }
+
+    /// <summary>
+    /// Has the CPU load the slots and rows of some keys into its cache. It then waits for memory twice for all of them,
+    /// where <see cref="Find"/> would wait twice for each.
+    /// </summary>
+    /// <param name="bytes">Holds the keys.</param>
+    public void Prefetch(ReadOnlySpan<byte> bytes, ReadOnlySpan<Range> rowKeys)
+    {
+        if (!Sse.IsSupported || _slots is null)
+        {
+            return;
+        }
+
+        Span<ulong> hashes = stackalloc ulong[rowKeys.Length];
+        for (var at = 0; at < hashes.Length; at++)
+        {
+            hashes[at] = XxHash3.HashToUInt64(bytes[rowKeys[at]]);
+            Sse.Prefetch0(SetOf(hashes[at]));
+            Sse.Prefetch0(SetOf(hashes[at]) + SlotsPerSet - 1);
+        }
+
+        foreach (var hash in hashes)
+        {
+            foreach (var slot in new ReadOnlySpan<ulong>(SetOf(hash), SlotsPerSet))
+            {
+                if (TagOf(slot) == TagOf(hash) && _arena.Has(PositionIn(slot)))
+                {
+                    _arena.Prefetch(PositionIn(slot));
+                }
+            }
+        }
     }
 
     /// <summary>The record of a row that was found. Both are valid only until the cache is next changed.</summary>
