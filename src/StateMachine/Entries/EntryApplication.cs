@@ -199,7 +199,8 @@ internal sealed partial class EntryApplication
                     transaction.Transaction.Then,
                     fences
                 ),
-                CommandKind.Transaction => TryFillIndex(ref position, transaction.Transaction!) ?? Transact(ref position, transaction.Transaction!, fences),
+                CommandKind.Transaction => TryFillIndex(ref position, transaction.Transaction!)
+                    ?? Transact(ref position, transaction.Transaction!, fences),
                 CommandKind.Clear => Clear(ref position, transaction.Clearing!, fences),
                 _ => throw new InvariantException($"unknown command {transaction.Kind}"),
             }

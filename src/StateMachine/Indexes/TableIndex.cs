@@ -138,7 +138,12 @@ public sealed record TableIndex(long Id, string Name, ImmutableArray<IndexColumn
         }
 
         Span<Range> found = stackalloc Range[_names.Length];
-        UserJson.FindProperties(value, _names, found);
+        if (!FlatJson.TryFind(value, _names, found))
+        {
+            using var json = UserJson.TryParse(value.ToArray());
+            return EntryOf(key, json?.RootElement ?? default, out _);
+        }
+
         var (entry, isExclusive) = (new ByteWriter(), IsUnique);
         for (var at = 0; at < found.Length; at++)
         {

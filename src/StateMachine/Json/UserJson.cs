@@ -17,40 +17,13 @@ internal static class UserJson
     {
         try
         {
-            return IsUnicode(json.Span) ? JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = MaximumDepth }) : null;
+            // Only an escaped surrogate needs a pass of its own.
+            var isUnicode = json.Span.IndexOf("\\u"u8) < 0 ? Utf8.IsValid(json.Span) : IsValid(json.Span);
+            return isUnicode ? JsonDocument.Parse(json, new JsonDocumentOptions { MaxDepth = MaximumDepth }) : null;
         }
         catch (JsonException)
         {
             return null;
-        }
-    }
-
-    /// <summary>
-    /// Finds what a document from <see cref="TryParse"/> would have under some names, without building one. So invalid
-    /// JSON has no properties, and the last of two with the same name counts.
-    /// </summary>
-    /// <param name="names">At most 32, in UTF-8.</param>
-    /// <param name="values">Gets the position of each name's value; empty if there is none.</param>
-    public static void FindProperties(ReadOnlySpan<byte> json, ReadOnlySpan<byte[]> names, Span<Range> values)
-    {
-        values.Clear();
-        try
-        {
-            var reader = new Utf8JsonReader(json, new JsonReaderOptions { MaxDepth = MaximumDepth });
-            var isObject = IsUnicode(json) && reader.Read() && reader.TokenType == JsonTokenType.StartObject;
-
-            // Reading on after the object's end detects what follows it.
-            while (isObject && reader.Read())
-            {
-                if (reader.TokenType == JsonTokenType.PropertyName)
-                {
-                    ReadProperty(ref reader, names, values);
-                }
-            }
-        }
-        catch (JsonException)
-        {
-            values.Clear();
         }
     }
 
@@ -105,27 +78,6 @@ internal static class UserJson
         }
 
         target.Write(Encoding.UTF8.GetBytes(quoted.Append('"').ToString()));
-    }
-
-    // Only an escaped surrogate needs a pass of its own.
-    private static bool IsUnicode(ReadOnlySpan<byte> json) =>
-        json.IndexOf("\\u"u8) < 0 ? Utf8.IsValid(json) : IsValid(json);
-
-    private static void ReadProperty(ref Utf8JsonReader reader, ReadOnlySpan<byte[]> names, Span<Range> values)
-    {
-        var matches = 0;
-        for (var at = 0; at < names.Length; at++)
-        {
-            matches |= reader.ValueTextEquals(names[at]) ? 1 << at : 0;
-        }
-
-        reader.Read();
-        var start = (int)reader.TokenStartIndex;
-        reader.Skip();
-        for (; matches != 0; matches &= matches - 1)
-        {
-            values[int.TrailingZeroCount(matches)] = start..(int)reader.BytesConsumed;
-        }
     }
 
     // Checks that escaped surrogates come in pairs: \uD800 to \uDBFF, followed by \uDC00 to \uDFFF.

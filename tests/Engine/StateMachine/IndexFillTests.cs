@@ -95,29 +95,41 @@ public sealed class IndexFillTests
         Assert.Equal(cached, store.Statistics.WrittenRowBytes);
     }
 
-    [Theory]
-    [InlineData("""{"n":-1.50e1,"é":"a"}""")]
-    [InlineData(""" { "é" : "a\n\u00e9\ud83d\ude00" , "n" : 0 } """)]
-    [InlineData("""{"\u006e":1,"\u00e9":"a"}""")]
-    [InlineData("""{"n":1,"n":2,"é":"a","é":null}""")]
-    [InlineData("""{"x":{"n":1},"y":[{"é":"a"}]}""")]
-    [InlineData("""{"n":{"n":1},"é":["a"]}""")]
-    [InlineData("""{"n":"1","é":true}""")]
-    [InlineData("""{"n":1,"é":"\ud83d"}""")]
-    [InlineData("""{"n":1,"é":"a"} 1""")]
-    [InlineData("""{"n":1,"é":"a",}""")]
-    [InlineData("""{"n":1,"é":"a" """)]
-    [InlineData("""[{"n":1}]""")]
-    [InlineData(" ")]
-    public void Build_finds_the_entry_that_a_write_of_the_row_makes(string json)
+    [Fact]
+    public void Build_finds_the_entry_that_a_write_of_the_row_makes()
     {
+        string[] rows =
+        [
+            """{"n":-10.50,"é":"a,b:{}"}""",
+            """{"n":1,"x":true,"n":0,"é":"a","y":false,"é":null}""",
+            """{"\u006e":1e2,"é":"a\n\ud83d\ude00"}""",
+            """{"x":{"n":1},"é":["a"],"n":"1"}""",
+        ];
+        var random = new Random(1);
         using var folder = new TemporaryFolder();
         using var store = RowStore.Open(folder.Path, _options);
-        var index = Define(store, unique: true, "n", "é");
+        var index = Define(store, unique: false, "n", "é");
+        var values = Enumerable.Range(0, 10_000).Select(at => Mutate(rows[at % rows.Length])).ToList();
 
-        store.Do(Put("r", Text(Encoding.UTF8.GetBytes(json)), table: "t"));
+        store.Do([.. values.Select((value, at) => Put($"{at}", Text(value), table: "t"))]);
 
-        Assert.Equal([Text(index.EntryOf("r"u8, Encoding.UTF8.GetBytes(json)))], store.Keys(KeyRange.All, table: index.Entries));
+        Assert.Equal(
+            values.Select((value, at) => Text(index.EntryOf(Bytes($"{at}"), value))).Order(StringComparer.Ordinal),
+            store.Keys(KeyRange.All, table: index.Entries)
+        );
+
+        byte[] Mutate(string row)
+        {
+            var bytes = Encoding.UTF8.GetBytes(row);
+            for (var changes = random.Next(3); changes > 0; changes--)
+            {
+                var at = random.Next(bytes.Length);
+                var inserted = random.GetItems<byte>(Bytes("\"\\{}[],:.-+01en \n\u00ff"), random.Next(2));
+                bytes = [.. bytes[..at], .. inserted, .. bytes[(at + random.Next(2))..]];
+            }
+
+            return bytes;
+        }
     }
 
     private static Command PutRow(int row, string value) => Put($"r{row}", $$"""{"n":{{value}}}""", table: "t");
