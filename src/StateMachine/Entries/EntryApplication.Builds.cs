@@ -9,7 +9,7 @@ namespace RaftCluster.StateMachine;
 internal sealed partial class EntryApplication
 {
     /// <summary>Writes the entries of a usual step straight to the store.</summary>
-    /// <returns>Null if the transaction needs an overlay, as when it may end the build. Nothing is written then.</returns>
+    /// <returns>Null, with nothing written, if it needs an overlay, as when it may end the build.</returns>
     private Outcome.Transacted? TryFillIndex(ref AppliedPosition position, Transaction transaction)
     {
         if (transaction is not { Requires: [], If: [], Then: [Operation.FillIndex { IsLast: false } step] })

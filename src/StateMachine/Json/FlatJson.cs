@@ -14,7 +14,7 @@ internal static class FlatJson
         .. Enumerable.Range(0, ' ').Select(static control => (byte)control),
     ]);
 
-    /// <summary>Finds the values of some properties. As in a parsed document, the last of two with a name counts.</summary>
+    /// <summary>Finds the values of some properties. As in a document, the last of two with a name counts.</summary>
     /// <param name="values">Gets the position of each name's value; empty if there is none.</param>
     /// <returns>False if the JSON is invalid or of another form, so that the caller must parse it.</returns>
     public static bool TryFind(ReadOnlySpan<byte> json, ReadOnlySpan<byte[]> names, Span<Range> values)
@@ -48,7 +48,7 @@ internal static class FlatJson
         }
     }
 
-    // These return 0 unless the text begins with such a token. It ends with a brace, which no token includes.
+    // These return 0 unless the rest begins with such a token. The rest ends with a brace, so a token never ends it.
     private static int LengthOfText(ReadOnlySpan<byte> rest) =>
         rest[0] == '"' && rest[1..].IndexOf((byte)'"') is >= 0 and var length ? length + 2 : 0;
 

@@ -201,9 +201,9 @@ internal sealed partial class RowChanges(
 
         // Release the found row first, because updating the cache overwrites or frees its record.
         _found.Release();
+        _isCacheAheadOfStore = true;
         if (!_isFoundNew)
         {
-            _isCacheAheadOfStore = true;
             _cache.Set(rowKey, record.Span);
         }
     }
