@@ -247,7 +247,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
     }
 
     /// <summary>A request for a site that is away would take effect whenever it returns, so none is sent.</summary>
-    private async Task<int?> AwaitLinkAsync(
+    private static async Task<int?> AwaitLinkAsync(
         CommandContext context,
         RaftClusterClient client,
         string site,
