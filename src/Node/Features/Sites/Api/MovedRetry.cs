@@ -66,50 +66,10 @@ internal static class MovedRetry
         return table is null ? null : WaitAndServeAsync(request, site, table, failover.IsMoving, channelTo);
     }
 
-    /// <summary>
-    /// Waits for all that some sites have written to a table so far, one site after the other. The time comes off the
-    /// request's timeout, and the request's session stays as it was.
-    /// </summary>
-    /// <param name="mustRespond">Whether a site that does not tell its position counts as missing.</param>
-    /// <returns>The first site whose writes are missing, with the error; null for none.</returns>
-    public static async Task<(string Site, Problem Problem)?> WaitForSitesAsync(
-        RequestContext request,
-        IEnumerable<(SiteRow Site, string Table)> writers,
-        Func<HomeRoute, IHomeChannel> channelTo,
-        TimeSpan limit,
-        bool mustRespond
-    )
-    {
-        var (node, options) = (request.Node, request.Options);
-        var (seen, timeout, startedAt) = (options.OtherSites, options.Wait, node.Time.GetTimestamp());
-        using var deadline = Deadline.Start(limit, node.Time);
-        (string, Problem)? missing = null;
-        foreach (var (site, table) in writers)
-        {
-            var reply = await QueryPositionAsync(request, site, channelTo(AnyRow(table)), deadline);
-            var problem =
-                mustRespond && reply.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent)
-                    ? HomeWrite.HomeUnavailableError(
-                        $"during a failover, this write must wait for the site {site.Name}, {reply.Why}; nothing was done"
-                    )
-                    : await node.Sites.Sessions.WaitAsync(request, [table], limit - Waited());
-            if (problem is not null)
-            {
-                missing = (site.Name, problem);
-                break;
-            }
-        }
-
-        (options.OtherSites, options.Wait) = (seen, timeout - Waited());
-        return missing;
-
-        TimeSpan Waited() => TimeSpan.FromTicks(Math.Min(node.Time.GetElapsedTime(startedAt).Ticks, limit.Ticks));
-    }
-
-    private static HomeRoute AnyRow(string table) => new(table, "-"u8.ToArray(), DefinitionRevision: 0);
+    public static HomeRoute AnyRow(string table) => new(table, "-"u8.ToArray(), DefinitionRevision: 0);
 
     /// <summary>Adds a site's position to the request's session, by a read of the channel's row.</summary>
-    private static async Task<HomeReply> QueryPositionAsync(
+    public static async Task<HomeReply> QueryPositionAsync(
         RequestContext request,
         SiteRow site,
         IHomeChannel channel,
@@ -157,18 +117,29 @@ internal static class MovedRetry
         Func<HomeRoute, IHomeChannel> channelTo
     )
     {
-        var (half, isMarked) = (request.Options.Wait / 2, SiteAttempts.IsRetry(request));
-        var limit = isMarked || half < _maxUnmarkedWait ? half : _maxUnmarkedWait;
         var channel = channelTo(AnyRow(table));
+        var (node, options) = (request.Node, request.Options);
+        var (seen, timeout, startedAt) = (options.OtherSites, options.Wait, node.Time.GetTimestamp());
+        var isMarked = SiteAttempts.IsRetry(request);
+        var limit = isMarked || timeout / 2 < _maxUnmarkedWait ? timeout / 2 : _maxUnmarkedWait;
+        using var deadline = Deadline.Start(limit, node.Time);
+        var reply = await QueryPositionAsync(request, site, channel, deadline);
 
         // Once the failback has ended, this site must serve without the other one.
-        var missing = await WaitForSitesAsync(request, [(site, table)], _ => channel, limit, mustRespond: isMoving);
-        var isInterrupted =
-            request.Aborted.IsCancellationRequested || request.Node.Health.Ending.IsCancellationRequested;
+        var problem =
+            isMoving && reply.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent)
+                ? HomeWrite.HomeUnavailableError(
+                    $"during a failover, this write must wait for the site {site.Name}, {reply.Why}; nothing was done"
+                )
+                : await node.Sites.Sessions.WaitAsync(request, [table], limit - Waited());
+        (options.OtherSites, options.Wait) = (seen, timeout - Waited());
+        var isInterrupted = request.Aborted.IsCancellationRequested || node.Health.Ending.IsCancellationRequested;
         await (
-            missing is var (_, problem) && (isMarked || isInterrupted || !request.IsStillAuthorized)
+            problem is not null && (isMarked || isInterrupted || !request.IsStillAuthorized)
                 ? request.RejectAsync(problem)
                 : channel.RespondLocallyAsync()
         );
+
+        TimeSpan Waited() => TimeSpan.FromTicks(Math.Min(node.Time.GetElapsedTime(startedAt).Ticks, limit.Ticks));
     }
 }

@@ -57,18 +57,31 @@ internal sealed class SumRetry(RequestContext request, List<(SiteRow Site, strin
     /// <returns>The error; null if the retry may go on.</returns>
     public async Task<Problem?> WaitAsync(HomeIdempotencyKeys? keys, Func<HomeRoute, IHomeChannel> channelTo)
     {
-        var awaited = writers.TakeWhile(_ => IsInDoubt());
-        var missing = await MovedRetry.WaitForSitesAsync(
-            request,
-            awaited,
-            channelTo,
-            request.Options.Wait / 2,
-            mustRespond: true
-        );
+        var (node, options) = (request.Node, request.Options);
+        var (seen, timeout, startedAt) = (options.OtherSites, options.Wait, node.Time.GetTimestamp());
+        using var deadline = Deadline.Start(timeout / 2, node.Time);
+        string? missing = null;
+        foreach (var (site, table) in writers.TakeWhile(_ => missing is null && IsInDoubt()))
+        {
+            var reply = await MovedRetry.QueryPositionAsync(
+                request,
+                site,
+                channelTo(MovedRetry.AnyRow(table)),
+                deadline
+            );
+            var hasArrived =
+                reply.Outcome is HomeOutcome.Done or HomeOutcome.Absent
+                && await node.Sites.Sessions.WaitAsync(request, [table], (timeout / 2) - Waited()) is null;
+            missing = hasArrived ? null : site.Name;
+        }
+
+        (options.OtherSites, options.Wait) = (seen, timeout - Waited());
         return !request.IsStillAuthorized ? Authenticator.NoLongerAuthorized
-            : missing is var (site, _) && IsInDoubt() ? Rejections.InDoubt(site)
+            : missing is not null && IsInDoubt() ? Rejections.InDoubt(missing)
             : null;
 
-        bool IsInDoubt() => keys?.WasDecidedLocally(request.Node) == false;
+        bool IsInDoubt() => keys?.WasDecidedLocally(node) == false;
+
+        TimeSpan Waited() => TimeSpan.FromTicks(Math.Min(node.Time.GetElapsedTime(startedAt).Ticks, timeout.Ticks / 2));
     }
 }
