@@ -66,6 +66,9 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
         view.Range(SystemTables.Leases, KeyRange.All, view.Position.Revision)
             .Select(row => (IdOf(row.Key.Span), row.Created, Read(row.Value.Span)));
 
+    /// <summary>Reads only <see cref="Implicit"/> from a lease's row. Texts in the row have escaped quotes.</summary>
+    internal static bool IsImplicit(ReadOnlySpan<byte> json) => json.IndexOf("\"implicit\":true"u8) >= 0;
+
     /// <summary>Reads a lease's row.</summary>
     /// <exception cref="ExpectationException">It is not one that <see cref="ToJson"/> wrote.</exception>
     public static LeaseRecord Read(ReadOnlySpan<byte> json)

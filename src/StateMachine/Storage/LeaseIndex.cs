@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Buffers.Text;
+using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -25,6 +26,13 @@ internal sealed class LeaseIndex
     /// <summary>Reading this many bytes of rows takes about as long as stepping over a tombstone.</summary>
     private const int BytesPerTombstone = 128;
 
+    /// <summary>A lease's rows are kept in memory once it has lost this many more than it has.</summary>
+    private const int MinTombstonesToKeep = 128;
+
+    // These limit what opening the store spends on its leases to a few tenths of a second.
+    private const int MaxLeasesAtOpen = 4096;
+    private const int MaxStepsAtOpen = 1 << 20;
+
     private readonly Database _database;
     private readonly EntryBatch _batch;
 
@@ -33,10 +41,16 @@ internal sealed class LeaseIndex
 
     // The row counts of the leases that were scanned. Set keeps a count current until its lease ends, even at 0,
     // because another scan would step over the tombstones of all rows that the lease has had.
-    private readonly Dictionary<long, long> _counts = [];
+    // Removed is about the number of those tombstones, and negative once the rows were kept.
+    private readonly Dictionary<long, (long Rows, long Removed)> _counts = [];
+    private readonly KeptLeaseRows _kept = new();
 
     // The leases that the current entry has found without rows or tombstones.
     private readonly HashSet<long> _unused = [];
+
+    // The leases of which the current entry has seen that they have one stored row, as that of a TTL does. Clearing
+    // that row ends the lease, which would otherwise take a search for each.
+    private readonly Dictionary<long, byte[]> _onlyKeys = [];
 
     public LeaseIndex(Database database, EntryBatch batch)
     {
@@ -44,6 +58,7 @@ internal sealed class LeaseIndex
         _batch = batch;
         using var cursor = new Cursor(database, Family.LeaseRows, NoSnapshot, from: [], to: []);
         IsInUse = cursor.First();
+        ScanGrantedLeases();
     }
 
     /// <summary>
@@ -58,10 +73,8 @@ internal sealed class LeaseIndex
 
     /// <summary>
     /// How many tombstones a search of the index for a range's rows may step over, before reading the range is cheaper.
-    /// There is no limit for locks, whose rows do not name all their leases.
     /// </summary>
-    public static long? MaxTombstonesFor(ReadOnlySpan<byte> table, TableSize range) =>
-        table.SequenceEqual("$locks"u8) ? null : range.Rows + (range.Bytes / BytesPerTombstone);
+    public static long MaxTombstonesFor(TableSize range) => range.Rows + (range.Bytes / BytesPerTombstone);
 
     public void Set(long lease, in RowId row, bool listed)
     {
@@ -72,7 +85,15 @@ internal sealed class LeaseIndex
         // A cached count changes only if the row is really added or removed.
         if (_counts.TryGetValue(lease, out var count) && IsListed(key) != listed)
         {
-            _counts[lease] = listed ? count + 1 : count - 1;
+            // Only puts let the tombstones outnumber the rows that a lease can have, and they are still few now.
+            if (listed && IsWorthKeeping(count.Rows, count.Removed))
+            {
+                Keep(lease, count.Rows == 0 ? [] : ReadRows(lease));
+                count = _counts[lease];
+            }
+
+            _counts[lease] = listed ? (count.Rows + 1, count.Removed) : (count.Rows - 1, count.Removed + 1);
+            _kept.Set(lease, row, listed);
         }
 
         _pending[key] = listed;
@@ -87,10 +108,10 @@ internal sealed class LeaseIndex
         }
     }
 
-    public long CountOf(long lease) => _counts.TryGetValue(lease, out var count) ? count : RowsOf(lease).Count;
+    public long CountOf(long lease) => _counts.TryGetValue(lease, out var count) ? count.Rows : RowsOf(lease).Count;
 
     /// <summary>The count if that needs no scan, and otherwise 0.</summary>
-    public long KnownCountOf(long lease) => _counts.GetValueOrDefault(lease);
+    public long KnownCountOf(long lease) => _counts.GetValueOrDefault(lease).Rows;
 
     /// <summary>Drops the count of a lease if the removed row is that lease's own.</summary>
     public void OnRowRemoved(ReadOnlySpan<byte> rowKey)
@@ -101,29 +122,147 @@ internal sealed class LeaseIndex
         )
         {
             _counts.Remove(lease);
+            _kept.Forget(lease);
         }
     }
 
     /// <summary>Called if an entry was not written, because the counts include its changes.</summary>
-    public void ForgetCounts() => _counts.Clear();
+    public void ForgetCounts()
+    {
+        _counts.Clear();
+        _kept.Clear();
+    }
 
     /// <summary>The rows of a lease, in order.</summary>
     public List<RowId> RowsOf(long lease)
     {
-        if (_counts.TryGetValue(lease, out var count) && count == 0)
+        if (_kept.Of(lease) is { } kept)
+        {
+            return [.. kept];
+        }
+
+        if (_counts.TryGetValue(lease, out var count) && count.Rows == 0)
         {
             return [];
         }
 
+        var tombstonesBefore = ScannedKeys.Tombstones;
+        var rows = ReadRows(lease);
+        var tombstones = ScannedKeys.Tombstones - tombstonesBefore;
+        _counts[lease] = (rows.Count, tombstones);
+        if (IsWorthKeeping(rows.Count, tombstones))
+        {
+            Keep(lease, rows);
+        }
+        else if (rows.Count == 0 && tombstones == 0)
+        {
+            _unused.Add(lease);
+        }
+
+        return rows;
+    }
+
+    /// <summary>The rows of a range that are on leases, with their lease ids, in no order.</summary>
+    /// <param name="size">The range's size.</param>
+    /// <returns>
+    /// Null if reading the range itself is cheaper. That depends on tombstones, and so differs between nodes.
+    /// </returns>
+    public List<(long Lease, RowId Row)>? InRange(ReadOnlySpan<byte> table, KeyRange range, TableSize size)
+    {
+        if (!IsInUse)
+        {
+            return [];
+        }
+
+        List<byte[]> keys = [];
+        var maxRows = size.Rows;
+        using (
+            var cursor = new Cursor(
+                _database,
+                Family.LeaseRows,
+                NoSnapshot,
+                from: [],
+                to: [],
+                maxTombstones: MaxTombstonesFor(size)
+            )
+        )
+        {
+            var isValid = cursor.First();
+            for (var previous = 0L; isValid; )
+            {
+                if (--maxRows < 0)
+                {
+                    return null;
+                }
+
+                var lease = LeaseOf(cursor.Key);
+                var key = IsIn(table, range, cursor.Key) ? cursor.Key.ToArray() : null;
+                isValid = cursor.Next();
+                if (key is not null && !_pending.ContainsKey(key))
+                {
+                    keys.Add(key);
+                    if (lease != previous && (isValid ? LeaseOf(cursor.Key) != lease : !cursor.HasGivenUp))
+                    {
+                        _onlyKeys[lease] = key;
+                    }
+                }
+
+                previous = lease;
+            }
+
+            if (cursor.HasGivenUp)
+            {
+                return null;
+            }
+        }
+
+        foreach (var (key, listed) in _pending)
+        {
+            if (listed && IsIn(table, range, key))
+            {
+                keys.Add(key);
+            }
+        }
+
+        return [.. keys.Select(static key => (LeaseOf(key), ToRowId(RowKeyOf(key))))];
+    }
+
+    /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
+    public void Clear()
+    {
+        // Most such leases are those of one row's TTL, or do not exist because their transaction failed. Their counts
+        // would only take memory.
+        foreach (var lease in _unused)
+        {
+            if (KnownCountOf(lease) <= 1 && _kept.Of(lease) is null)
+            {
+                _counts.Remove(lease);
+            }
+        }
+
+        _unused.Clear();
+        _unused.TrimExcess(KeptCapacity);
+        _onlyKeys.Clear();
+        _onlyKeys.TrimExcess(KeptCapacity);
+        _pending.Clear();
+        _pending.TrimExcess(KeptCapacity);
+    }
+
+    private List<RowId> ReadRows(long lease)
+    {
         var from = new byte[LeaseLength];
         var to = new byte[LeaseLength];
         WritePrefix(from, lease);
         WritePrefix(to, lease + 1);
 
-        var tombstonesBefore = ScannedKeys.Tombstones;
         List<RowId> rows = [];
-        using (var cursor = new Cursor(_database, Family.LeaseRows, NoSnapshot, from, to))
+        if (_onlyKeys.TryGetValue(lease, out var only) && !_pending.ContainsKey(only))
         {
+            rows.Add(ToRowId(RowKeyOf(only)));
+        }
+        else
+        {
+            using var cursor = new Cursor(_database, Family.LeaseRows, NoSnapshot, from, to);
             var pending = _pending.GetAlternateLookup<ReadOnlySpan<byte>>();
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
@@ -148,101 +287,42 @@ internal sealed class LeaseIndex
             rows.Sort(RowId.Order);
         }
 
-        _counts[lease] = rows.Count;
-        if (rows.Count == 0 && ScannedKeys.Tombstones == tombstonesBefore)
-        {
-            _unused.Add(lease);
-        }
-
         return rows;
     }
 
-    /// <summary>The rows of a range that are on leases, with their lease ids, ordered by lease.</summary>
-    /// <param name="size">The range's size.</param>
-    /// <returns>
-    /// Null if reading the range itself is cheaper. That depends on tombstones, and so differs between nodes.
-    /// </returns>
-    public List<(long Lease, RowId Row)>? InRange(ReadOnlySpan<byte> table, KeyRange range, TableSize size)
-    {
-        if (!IsInUse)
-        {
-            return [];
-        }
+    private bool IsWorthKeeping(long rows, long tombstones) =>
+        tombstones >= rows + MinTombstonesToKeep && _kept.MayFit(rows);
 
-        var keys = new SortedSet<byte[]>(KeysByBytes.Instance);
-        var maxRows = size.Rows;
-        using (
-            var cursor = new Cursor(
-                _database,
-                Family.LeaseRows,
-                NoSnapshot,
-                from: [],
-                to: [],
-                maxTombstones: MaxTombstonesFor(table, size)
+    private void Keep(long lease, List<RowId> rows)
+    {
+        _kept.KeepIfFits(lease, rows);
+
+        // If the rows turn out to be too large, no put tries again, because it would pass ever more tombstones.
+        _counts[lease] = (rows.Count, Removed: long.MinValue);
+    }
+
+    /// <summary>Passes the tombstones of the leases that clients have asked for now, so that no write has to.</summary>
+    private void ScanGrantedLeases()
+    {
+        var (from, to) = RowKey.Range("$leases"u8, KeyRange.All);
+        var lastStep = ScannedKeys.All + MaxStepsAtOpen;
+        using var leases = new Cursor(_database, Family.Rows, NoSnapshot, from, to, maxTombstones: MaxStepsAtOpen);
+        var isValid = leases.First();
+        for (; isValid && _counts.Count < MaxLeasesAtOpen && ScannedKeys.All < lastStep; isValid = leases.Next())
+        {
+            if (
+                !LeaseRecord.IsImplicit(RowRecord.Read(leases.Value).Value)
+                && Utf8Parser.TryParse(RowKey.KeyOf(leases.Key), out long lease, out _)
             )
-        )
-        {
-            for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
-                if (--maxRows < 0)
-                {
-                    return null;
-                }
-
-                if (IsIn(table, range, cursor.Key))
-                {
-                    keys.Add(cursor.Key.ToArray());
-                }
-            }
-
-            if (cursor.HasGivenUp)
-            {
-                return null;
+                RowsOf(lease);
             }
         }
 
-        foreach (var (key, listed) in _pending)
-        {
-            if (IsIn(table, range, key))
-            {
-                AddOrRemove(keys, key, listed);
-            }
-        }
-
-        return [.. keys.Select(static key => (BinaryPrimitives.ReadInt64BigEndian(key), ToRowId(RowKeyOf(key))))];
+        Clear();
     }
 
-    /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
-    public void Clear()
-    {
-        // Most such leases are those of one row's TTL, or do not exist because their transaction failed. Their counts
-        // would only take memory.
-        foreach (var lease in _unused)
-        {
-            if (KnownCountOf(lease) <= 1)
-            {
-                _counts.Remove(lease);
-            }
-        }
-
-        _unused.Clear();
-        _unused.TrimExcess(KeptCapacity);
-        _pending.Clear();
-        _pending.TrimExcess(KeptCapacity);
-    }
-
-    /// <summary>Applies one of the current entry's changes to keys that were read from the database.</summary>
-    private static void AddOrRemove(SortedSet<byte[]> keys, byte[] key, bool listed)
-    {
-        if (listed)
-        {
-            keys.Add(key);
-        }
-        else
-        {
-            keys.Remove(key);
-        }
-    }
+    private static long LeaseOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key);
 
     private static bool IsIn(ReadOnlySpan<byte> table, KeyRange range, ReadOnlySpan<byte> key)
     {

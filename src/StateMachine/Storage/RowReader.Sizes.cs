@@ -165,7 +165,7 @@ internal sealed partial class RowReader
             Family.LeaseRows,
             from: [],
             to: [],
-            maxTombstones: LeaseIndex.MaxTombstonesFor(name, size)
+            maxTombstones: LeaseIndex.MaxTombstonesFor(size)
         );
         for (var isValid = cursor.First(); isValid && sum <= max; isValid = cursor.Next())
         {

@@ -111,7 +111,7 @@ internal static class TransactionEvaluation
             var key = LeaseRecord.KeyOf(lease);
             if (
                 rows.Find(SystemTables.Leases, key) is { } row
-                && LeaseRecord.Read(row.Value.Span).Implicit
+                && LeaseRecord.IsImplicit(row.Value.Span)
                 && rows.Lists.IsEmpty(lease)
             )
             {

@@ -28,21 +28,42 @@ public sealed class WriteScanTests : IDisposable
         {
             _store.Dispose();
             _store = Open();
-            Assert.InRange(TombstonesOf(() => _store.Do(PutsOn(lease, "first", 200))), Earlier, Earlier + 10);
-            _store.Do(DeleteRange("first", "g"));
         }
 
         var skipped = TombstonesOf(() =>
         {
             _store.Do(PutsOn(lease, "new", 200));
             _store.Do([.. Enumerable.Range(0, 200).Select(static row => Delete($"new{row:d4}"))]);
-            _store.Do(PutsOn(lease, "last", 1));
+            _store.Do(PutsOn(lease, "last", 2));
             _store.Do(Delete("last0000"));
             _store.Do(new Operation.EndLeases([lease], 0));
         });
 
         Assert.Equal(0, skipped);
         Assert.Null(_store.Row($"{lease}", table: SystemTables.Leases));
+        Assert.Empty(_store.Keys(KeyRange.All));
+    }
+
+    [Theory, InlineData(20, 8), InlineData(150, 4_000)]
+    public void Lease_whose_keys_come_and_go_ends_with_all_its_rows(int newPerRound, int keyLength)
+    {
+        var lease = _store.Do(new Operation.GrantLease(10_000, null)).Revision;
+        var mostSkipped = 0L;
+        for (var round = 0; round < 40; round++)
+        {
+            // With the long keys, the last rounds leave more rows than are kept in memory.
+            var puts = PutsOn(lease, $"{round}/".PadRight(keyLength), newPerRound);
+            var gone = puts.Skip(round < 30 ? 1 : 130).Select(static put => Delete(Text(((Operation.Put)put).Key)));
+            mostSkipped = Math.Max(mostSkipped, TombstonesOf(() => _store.Do(puts)));
+            _store.Do([.. gone, Put("other")]);
+        }
+
+        var rows = _store.Keys(KeyRange.All).Count() - 1;
+        var outcome = _store.Do(new Operation.EndLeases([lease], 0));
+
+        Assert.InRange(mostSkipped, 0, 200);
+        Assert.Equal(new OperationResult.LeasesEnded(1, rows), ((Outcome.Transacted)outcome).Results[0]);
+        Assert.Equal(["other"], _store.Keys(KeyRange.All));
     }
 
     [Fact]
@@ -82,6 +103,26 @@ public sealed class WriteScanTests : IDisposable
         Assert.Equal(20 * RemovalMemory.OfLeasedRow(5), memory);
         using var rows = _store.Read();
         Assert.Equal(["y0000"], rows.RowsOfLease(lease).Select(static row => Text(row.Key)));
+    }
+
+    [Fact]
+    public void Clearing_ends_the_leases_of_ttls_without_searching_each()
+    {
+        _store.Do([.. Enumerable.Range(0, Earlier).Select(static row => Put($"x{row}"))]);
+        for (var row = 0; row < Earlier; row++)
+        {
+            _store.Do(PutsOn(lease: 0, $"x{row}/", 1));
+        }
+
+        var shared = _store.Do([.. PutsOn(lease: 0, "x/", 1), .. PutsOn(lease: 0, "y/", 1)]).Revision;
+        var known = new KnownSize(shared, new TableSize(2 * Earlier + 1, 0));
+        var clearing = EntryCodec.EncodeTransaction(new Clearing(Transaction.Of(), Table, Range("x", "y"), known));
+
+        var before = ScannedKeys.All;
+        _store.DoEncoded(clearing);
+
+        Assert.InRange(ScannedKeys.All - before, Earlier, Earlier + 20);
+        Assert.Equal([$"{shared}"], _store.Keys(KeyRange.All, table: SystemTables.Leases));
     }
 
     [Fact]
