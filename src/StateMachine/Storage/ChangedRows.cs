@@ -10,14 +10,10 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class ChangedRows : IPastRows
 {
     /// <summary>With more changes than this, the history is scanned instead.</summary>
-    private const int MaxChanges = 16_384;
+    public const int MaxChanges = 16_384;
 
     /// <summary>Passing over a step of an index's sweep costs about as much as reading this many changes.</summary>
     private const int ChangesPerSweepStep = 8;
-
-    private static readonly Comparer<FirstChange> _byKey = Comparer<FirstChange>.Create(
-        static (one, other) => one.Key.AsSpan().SequenceCompareTo(other.Key)
-    );
 
     private readonly HistoryLookup _history;
 
@@ -30,17 +26,15 @@ internal sealed class ChangedRows : IPastRows
     private int _asked;
 
     /// <summary>Opens the iterator on a part of the result of <see cref="TryFindKeys"/>.</summary>
-    public ChangedRows(ReadView view, List<FirstChange> rows, byte[] from, byte[] to, bool descending)
+    public ChangedRows(ReadView view, ChangedKeys changed, byte[] from, byte[] to, bool descending)
     {
         _history = new HistoryLookup(view);
-        _rows = rows[IndexOf(from)..IndexOf(to)];
+        _rows = changed.Cut(from, to).Rows;
         _descending = descending;
         if (descending)
         {
             _rows.Reverse();
         }
-
-        int IndexOf(byte[] bound) => rows.BinarySearch(new(bound, 0, 0), _byKey) is var at && at < 0 ? ~at : at;
     }
 
     public ReadOnlySpan<byte> StoredKey => _rows[_index].Key;
@@ -55,7 +49,7 @@ internal sealed class ChangedRows : IPastRows
     /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">The revision whose versions are wanted.</param>
     /// <param name="skipsStale">Whether the range is of index entries, and stale ones may be left out.</param>
-    public static List<FirstChange>? TryFindKeys(ReadView view, byte[] from, byte[] to, long revision, bool skipsStale)
+    public static ChangedKeys? TryFindKeys(ReadView view, byte[] from, byte[] to, long revision, bool skipsStale)
     {
         if (view.Position.Revision - revision > MaxChanges || revision < view.Database.RecentFrom)
         {
@@ -65,20 +59,24 @@ internal sealed class ChangedRows : IPastRows
         // A search that leaves out stale entries is not complete, so it shares nothing with the others.
         var cache = skipsStale ? null : view.Database.ChangedKeys;
         var earlier = cache?.Find(view, from, to, revision);
-        var start = earlier is null
-            ? new ChangedKeys(from, to, revision, UpTo: revision, ChangesRead: 0, Rows: [])
-            : earlier with
-            {
-                From = from,
-                To = to,
-            };
-        if (TryCollect(view, start, skipsStale) is not { } found)
+        var start = earlier is null ? ChangedKeys.None(from, to, revision) : earlier with { From = from, To = to };
+        var found = Collect(view, start, MaxChanges - start.ChangesRead, skipsStale, out var stop);
+        if (stop == Stop.AtLimit)
         {
-            return null;
+            view.Database.RecentFrom = revision + 1;
         }
 
         cache?.Keep(found, earlier);
-        return found.Rows;
+        return stop == Stop.AtEnd ? found : null;
+    }
+
+    /// <summary>Reads some more changes for a range within that of an earlier search, unless it has enough rows.</summary>
+    public static ChangedKeys ReadOn(ReadView view, ChangedKeys earlier, byte[] from, byte[] to, int maxChanges)
+    {
+        var start = earlier.Cut(from, to);
+        var found = start.IsLarge ? start : Collect(view, start, maxChanges, skipsStale: false, out _);
+        view.Database.ChangedKeys.Keep(found, earlier);
+        return found;
     }
 
     /// <summary>
@@ -124,8 +122,14 @@ internal sealed class ChangedRows : IPastRows
     private int OrderOf(int index, ReadOnlySpan<byte> rowKey) =>
         _rows[index].Key.AsSpan().SequenceCompareTo(rowKey) * (_descending ? -1 : 1);
 
-    /// <summary>Continues a search to the end of the change log; null if the history must be scanned instead.</summary>
-    private static ChangedKeys? TryCollect(ReadView view, ChangedKeys known, bool skipsStale)
+    /// <summary>Continues a search through the change log, by whole revisions.</summary>
+    private static ChangedKeys Collect(
+        ReadView view,
+        ChangedKeys known,
+        long maxChanges,
+        bool skipsStale,
+        out Stop stop
+    )
     {
         var (from, to, revision, upTo) = (known.From, known.To, known.Revision, known.UpTo);
         List<FirstChange> found = [];
@@ -134,20 +138,22 @@ internal sealed class ChangedRows : IPastRows
         Span<byte> firstRevision = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64BigEndian(firstRevision, upTo + 1);
         var rowKey = new byte[RowKey.UsualLength];
-        var changesLeft = MaxChanges - known.ChangesRead;
+        var changesRead = 0L;
+        stop = Stop.AtEnd;
         using var cursor = view.OpenCursor(Family.Changes, firstRevision, []);
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
-            upTo = BinaryPrimitives.ReadInt64BigEndian(cursor.Key);
+            var next = BinaryPrimitives.ReadInt64BigEndian(cursor.Key);
             var changes = new ChangeReader(cursor.Value);
             var isSkipped = skipsStale && IsSweepStep(changes);
-            changesLeft -= isSkipped ? ChangesPerSweepStep : (int)Math.Min(changes.Count, MaxChanges + 1);
-            if (changesLeft < 0)
+            var cost = isSkipped ? ChangesPerSweepStep : (long)changes.Count;
+            if (changesRead + cost > maxChanges)
             {
-                view.Database.RecentFrom = revision + 1;
-                return null;
+                stop = Stop.AtLimit;
+                break;
             }
 
+            var foundBefore = found.Count;
             while (!isSkipped && changes.Next())
             {
                 if (changes.Kind == ChangeOperation.Clear)
@@ -155,7 +161,8 @@ internal sealed class ChangedRows : IPastRows
                     // A clear names a range and not its rows, so the change log does not tell which rows it removed.
                     if (Overlaps(changes, from, to))
                     {
-                        return null;
+                        stop = Stop.AtClear;
+                        break;
                     }
 
                     // Later sweeps may remove entries that were not yet stale at the revision.
@@ -170,21 +177,29 @@ internal sealed class ChangedRows : IPastRows
                 var existedAtRevision = changes.Previous > 0 && changes.Previous <= revision;
                 if (existedAtRevision && changed.SequenceCompareTo(from) >= 0 && changed.SequenceCompareTo(to) < 0)
                 {
-                    found.Add(new FirstChange(changed.ToArray(), changes.Previous, upTo));
+                    found.Add(new FirstChange(changed.ToArray(), changes.Previous, next));
                 }
             }
+
+            if (stop == Stop.AtClear)
+            {
+                found.RemoveRange(foundBefore, found.Count - foundBefore);
+                break;
+            }
+
+            (upTo, changesRead) = (next, changesRead + cost);
         }
 
         if (found.Count > 0)
         {
             found.AddRange(known.Rows);
-            found.Sort(_byKey);
+            found.Sort(FirstChange.ByKey);
         }
 
         return known with
         {
             UpTo = upTo,
-            ChangesRead = MaxChanges - changesLeft,
+            ChangesRead = known.ChangesRead + changesRead,
             Rows = found.Count > 0 ? found : known.Rows,
         };
     }
@@ -198,5 +213,12 @@ internal sealed class ChangedRows : IPastRows
     {
         var (lower, upper) = RowKey.Range(clear.Table, new KeyRange(clear.Key.ToArray(), clear.End.ToArray()));
         return to.SequenceCompareTo(lower) > 0 && from.SequenceCompareTo(upper) < 0;
+    }
+
+    private enum Stop
+    {
+        AtEnd,
+        AtLimit,
+        AtClear,
     }
 }

@@ -31,6 +31,9 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
     /// </summary>
     public ReadOnlySpan<byte> Value => _pinned.Found ? _pinned.Bytes : HistoryCursor.Value;
 
+    /// <summary>How many keys it has looked up so far.</summary>
+    public long Lookups { get; private set; }
+
     private Cursor HistoryCursor
     {
         get
@@ -159,6 +162,7 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         Release();
+        Lookups++;
         _pinned = view.Database.Get(family, key, view.ReadOptions);
         return _pinned.Found;
     }

@@ -24,7 +24,7 @@ internal sealed class RangeIterator : IDisposable
     private readonly IPastRows? _removedRows;
 
     // Finds the old version of a row that has changed since. Like _removedRows, it is null at the view's own revision.
-    private readonly HistoryLookup? _earlierVersions;
+    private readonly EarlierVersions? _earlierVersions;
 
     // Jumps over rows that were inserted after the revision, using the count index, which lists the keys that earlier
     // revisions added. It is opened on demand, and _maySkip is false if that index is not available.
@@ -71,7 +71,7 @@ internal sealed class RangeIterator : IDisposable
         }
 
         _removedRows = removedRows;
-        _earlierVersions = removedRows is null ? null : new HistoryLookup(view);
+        _earlierVersions = removedRows is null ? null : new EarlierVersions(view, from, to, revision, removedRows);
     }
 
     public ReadOnlySpan<byte> StoredKey => _onCurrent ? CurrentKey : _removedRows!.StoredKey;
@@ -167,13 +167,7 @@ internal sealed class RangeIterator : IDisposable
         {
             // The row was written after the revision. If it existed then, look up the version that it had.
             var current = RowRecord.Read(CurrentRecord).Metadata;
-            _usesEarlierVersion =
-                current.Created <= _revision
-                && (
-                    _removedRows!.FirstChangeOf(CurrentKey) is { } change
-                        ? _earlierVersions.FindReplaced(CurrentKey, change.Written, change.ReplacedAt)
-                        : _earlierVersions.FindAt(CurrentKey, current, _revision)
-                );
+            _usesEarlierVersion = current.Created <= _revision && _earlierVersions.Find(CurrentKey, current);
             if (_usesEarlierVersion)
             {
                 break;

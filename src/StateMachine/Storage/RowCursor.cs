@@ -28,7 +28,7 @@ internal sealed class RowCursor(ReadView view, byte[] from, byte[] to, long revi
     private RowLookups? _lookups;
     private SparseRows? _sparse;
     private int _opened;
-    private List<FirstChange>? _changedKeys;
+    private ChangedKeys? _changedKeys;
 
     // A gap that this scan finds may contain those that it has jumped over.
     private bool _hasSkippedStale;

@@ -9,6 +9,9 @@ public sealed class OldPagesTests : IDisposable
 {
     private const int Unrelated = 300;
 
+    // After this many such transactions, a page no longer reads the change log.
+    private const int LongAgo = 60;
+
     private static readonly string[] _keys = [.. Enumerable.Range(0, 100).Select(static row => $"k{row:d2}")];
 
     private readonly TemporaryFolder _folder = new();
@@ -55,6 +58,23 @@ public sealed class OldPagesTests : IDisposable
     }
 
     [Fact]
+    public void Pages_from_long_ago_learn_where_the_old_versions_are()
+    {
+        UseNewestFormat();
+        WriteElsewhere(LongAgo);
+        for (var round = 0; round < 10; round++)
+        {
+            _store.Do([.. _keys.Select(key => Put(key, $"round {round}"))]);
+        }
+
+        _store.Flush();
+        var steps = Enumerable.Range(0, 8).Select(_ => StepsOfPage("k00", _old, _keys.Length)).ToList();
+
+        // It passes each row and its one version in the history, but searches the history for only one row.
+        Assert.InRange(steps[^1], 0, (2 * _keys.Length) + 10);
+    }
+
+    [Fact]
     public void Any_range_has_the_old_rows_while_they_are_deleted()
     {
         var random = new Random(1);
@@ -83,14 +103,64 @@ public sealed class OldPagesTests : IDisposable
         }
     }
 
-    private long StepsOfPage(string start, long revision)
+    [Theory, InlineData(false), InlineData(true)]
+    public void Pages_equal_the_rows_of_each_revision(bool isLongAgo)
+    {
+        var random = new Random(2);
+        List<(long Revision, string[] Rows)> states = [];
+        UseNewestFormat();
+        for (var round = 0; round < 60; round++)
+        {
+            // Long values and deletes interrupt the chain of a row's versions.
+            _store.Do([
+                .. _keys
+                    .Where((_, row) => random.Next(10) <= row % 10)
+                    .Select(key =>
+                        random.Next(100) switch
+                        {
+                            0 => Delete(key),
+                            1 or 2 => Put(key, new string('v', FormerVersions.MaxRowLength)),
+                            _ => Put(key, $"{round}"),
+                        }
+                    ),
+            ]);
+            using var now = _store.Read();
+            states.Add((now.Position.Revision, Describe(now.Range(Table, KeyRange.All, now.Position.Revision))));
+        }
+
+        WriteElsewhere(times: isLongAgo ? LongAgo : 0);
+        using var view = _store.Read();
+        Assert.All(
+            states,
+            state =>
+            {
+                Assert.Equal(state.Rows, Describe(view.Range(Table, KeyRange.All, state.Revision)));
+                Assert.Equal(state.Rows, Describe(view.Range(Table, KeyRange.All, state.Revision, true).Reverse()));
+            }
+        );
+
+        static string[] Describe(IEnumerable<Row> rows) =>
+            [.. rows.Select(static row => $"{Text(row.Key)} {row.Revision} {row.Value.Length}")];
+    }
+
+    private void UseNewestFormat() =>
+        _store.DoEncoded(
+            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfNewestStore, Transaction.Of(Put("l").ToOperation()))
+        );
+
+    private long StepsOfPage(string start, long revision, int rows = 10)
     {
         using var view = _store.Read();
         var before = ScannedKeys.All;
-        Assert.Equal(10, view.Range(Table, Range(start, ""), revision).Take(10).Count());
+        Assert.Equal(rows, view.Range(Table, Range(start, ""), revision).Take(rows).Count());
         return ScannedKeys.All - before;
     }
 
-    private void WriteElsewhere() =>
-        _store.Do([.. Enumerable.Range(0, Unrelated).Select(static row => Put($"{row}", table: "other"))]);
+    private void WriteElsewhere(int times = 1)
+    {
+        for (var left = times; left > 0; left--)
+        {
+            _store.Do([.. Enumerable.Range(0, Unrelated).Select(static row => Put($"{row}", table: "other"))]);
+        }
+    }
 }
