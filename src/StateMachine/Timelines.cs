@@ -83,17 +83,6 @@ public readonly record struct Timelines(ImmutableArray<Timeline> Listed, long Re
         return isBeforeList ? PositionVerdict.Forgotten : PositionVerdict.Lost;
     }
 
-    /// <summary>The last revision that two histories have in common; null if their timelines don't show it.</summary>
-    public long? ForkWith(Timelines other)
-    {
-        var known = other.Listed.Select(static timeline => timeline.Id).ToHashSet();
-        var common = Listed.LastOrDefault(timeline => known.Contains(timeline.Id));
-        return common.Id == 0 ? null : Math.Min(EndOf(common), other.EndOf(common));
-    }
-
-    private long EndOf(Timeline timeline) =>
-        Listed.FirstOrDefault(later => later.First > timeline.First) is { Id: not 0 } next ? next.First - 1 : Revision;
-
     /// <summary>
     /// The list after a log entry that has created revisions. The first such entry of a term adds a timeline.
     /// </summary>

@@ -37,9 +37,6 @@ internal sealed class LaterBackups(
     // The changes up to this revision are none of the later ones. Another incarnation may have used any revision anew.
     private readonly long _start = incarnation is null ? access.Position.Revision : 0;
 
-    // The last revision in common with the restored rows, once a full backup has shown it.
-    private long? _fork;
-
     /// <summary>Lists the later files of the restored incarnation, and of each one that has followed it.</summary>
     /// <param name="newName">The name that the restore gives the cluster; null if it keeps its name.</param>
     /// <returns>The restored incarnation has no name.</returns>
@@ -192,7 +189,7 @@ internal sealed class LaterBackups(
             {
                 if (change.Revision > _start)
                 {
-                    access.Observe(change, _fork);
+                    access.Observe(change);
                 }
             });
         }
@@ -234,7 +231,6 @@ internal sealed class LaterBackups(
 
             // Another incarnation began at or before its oldest file. It never had what was created after that.
             var shared = incarnation is null ? _start : files.Min(one => one.Revision);
-            _fork = access.ForkWith(rows);
             access.Observe(rows, Math.Min(shared, access.Position.Revision), incarnation);
             return true;
         }

@@ -5,9 +5,6 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <summary>Computes what two versions of a token or a role both allow, for <see cref="RestoredAccess"/>.</summary>
 internal static class ReducedRights
 {
-    public static bool HaveOneSecret(byte[] token, byte[] other) =>
-        TokenRow.Read(token).Hash.SequenceEqual(TokenRow.Read(other).Hash);
-
     public static Reduction OfToken(byte[] restored, byte[] changed)
     {
         var (own, later) = (TokenRow.Read(restored), TokenRow.Read(changed));

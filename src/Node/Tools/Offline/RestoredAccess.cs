@@ -23,10 +23,9 @@ internal sealed class RestoredAccess
     // The later rows of $revoked. Without them, 'site check' would copy a revoked token back from another site.
     private readonly Dictionary<string, byte[]> _revokedAtSite = [];
     private readonly List<KnownAccess> _known = [];
-    private readonly Timelines _timelines;
     private bool _hasAddedRevision;
 
-    private RestoredAccess(IRowReader rows) => (Position, _timelines) = (rows.Position, rows.Timelines);
+    private RestoredAccess(IRowReader rows) => Position = rows.Position;
 
     /// <summary>The position to which the rows were restored.</summary>
     public AppliedPosition Position { get; }
@@ -42,19 +41,15 @@ internal sealed class RestoredAccess
             foreach (var row in rows.Range(table, KeyRange.All, rows.Position.Revision))
             {
                 var name = Encoding.UTF8.GetString(row.Key.Span);
-                access._credentials[(table, name)] = new Credential(row.Created, row.Revision, row.Value.ToArray());
+                access._credentials[(table, name)] = new Credential(row.Created, row.Value.ToArray());
             }
         }
 
         return access._credentials.Count > 0 ? access : null;
     }
 
-    /// <summary>The last revision that another incarnation shares with the restored rows; null if unknown.</summary>
-    public long? ForkWith(IRowReader other) => _timelines.ForkWith(other.Timelines);
-
     /// <summary>Takes away what a later change has taken away.</summary>
-    /// <param name="fork">The result of <see cref="ForkWith"/> for the change's incarnation.</param>
-    public void Observe(SystemChange later, long? fork)
+    public void Observe(SystemChange later)
     {
         var name = Encoding.UTF8.GetString(later.Key);
         if (later.Table == SystemTables.Revoked)
@@ -67,16 +62,10 @@ internal sealed class RestoredAccess
         }
         else if (_credentials.GetValueOrDefault((later.Table, name)) is { Value: { } value } own)
         {
-            // An incarnation that began before the row was created can have made it again, but never deleted that row.
-            var isNamesake = own.Created > fork;
             own.Lose(
                 later switch
                 {
-                    _ when later.Revision <= fork && later.Revision < own.Revision => Reduction.None,
-                    { Value: null } => Reduction.Removal(Deleted),
-                    _ when later.Created != own.Created && !isNamesake => Reduction.Removal(Deleted),
-                    { Table: SystemTables.Tokens }
-                        when isNamesake && !ReducedRights.HaveOneSecret(value, later.Value) => Reduction.None,
+                    _ when later.Value is null || later.Created != own.Created => Reduction.Removal(Deleted),
                     { Table: SystemTables.Tokens } => ReducedRights.OfToken(value, later.Value),
                     { Table: SystemTables.Roles } => ReducedRights.OfRole(value, later.Value),
                     _ => ReducedIssuer.Of(value, later.Value),
@@ -90,14 +79,13 @@ internal sealed class RestoredAccess
     /// <param name="incarnation">The name of their incarnation; null for the restored one.</param>
     public void Observe(IRowReader later, long shared, string? incarnation)
     {
-        var (revision, fork) = (later.Position.Revision, ForkWith(later));
-        shared = Math.Min(shared, fork ?? shared);
+        var revision = later.Position.Revision;
         foreach (var ((table, name), own) in _credentials)
         {
             var key = Encoding.UTF8.GetBytes(name);
             if (later.Get(table, key, revision) is { } row)
             {
-                Observe(new SystemChange(row.Revision, table, key, row.Created, row.Value.ToArray()), fork);
+                Observe(new SystemChange(revision, table, key, row.Created, row.Value.ToArray()));
             }
             else if (own.Value is not null && own.Created <= shared && MayHaveHad(later, table, key, own.Created))
             {
@@ -127,7 +115,6 @@ internal sealed class RestoredAccess
         var format = Reduced
             .Select(one => one.Value.Format)
             .Append(recordsAtSite ? EntryFormats.OfHandovers : EntryFormats.OfTransactions)
-            .Append(stateVersion >= EntryFormats.OfTimelines ? EntryFormats.OfTimelines : EntryFormats.OfTransactions)
             .Max();
         var changes = Reduced
             .Select(one => ChangeOf(one.Key.Table, one.Key.Name, one.Value.Value))
@@ -145,9 +132,8 @@ internal sealed class RestoredAccess
             return (Position, stateVersion);
         }
 
-        // A new term begins a timeline, which shows a later restore that these revisions are not the old cluster's.
         using var rows = RowStore.Open(folder);
-        rows.Apply(rows.Applied.Index + 1, rows.Applied.Term + 1, RevisionRaise.EntryOf(rows, transactions));
+        RevisionRaise.Apply(rows, transactions);
         _hasAddedRevision = true;
         var isRecorded = format >= BackupHeader.FirstRecordedStateVersion;
         return (rows.Applied, isRecorded ? Math.Max(stateVersion, format) : stateVersion);
@@ -212,11 +198,8 @@ internal sealed class RestoredAccess
             : new Operation.Put(table, Encoding.UTF8.GetBytes(name), value, SystemTables.ContentType);
 
     /// <summary>A token, a role or an issuer.</summary>
-    private sealed class Credential(long created, long revision, byte[] restored)
+    private sealed class Credential(long created, byte[] restored)
     {
-        /// <summary>The revision of its last change.</summary>
-        public long Revision => revision;
-
         /// <summary>The revision that created its row. A row with another one has only the same name.</summary>
         public long Created => created;
 
@@ -253,8 +236,6 @@ internal sealed record KnownAccess(string? History, long Revision, string Time);
 /// <param name="Format">The oldest entry format whose readers understand the row.</param>
 internal sealed record Reduction(byte[]? Value, IReadOnlyList<string> Reasons, byte Format = 0)
 {
-    public static Reduction None { get; } = new(Value: null, []);
-
     public static Reduction Removal(string reason) => new(Value: null, [reason]);
 
     /// <summary>The reasons that apply.</summary>

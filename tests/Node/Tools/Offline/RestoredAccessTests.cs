@@ -198,55 +198,6 @@ public sealed class RestoredAccessTests : IDisposable
     }
 
     [Fact]
-    public async Task Test_copy_takes_away_only_what_was_revoked_in_it()
-    {
-        var (reader, writer) = ((_writer with { Right = Right.Read }).ToJson(), _writer.ToJson());
-        var other = (_writer with { Hash = [.. TokenRow.HashOf("other")] }).ToJson();
-        Lead(_live, term: 1, Put(Tokens, "granted", reader), Put(Tokens, "revoked", writer));
-        _live.Checkpoint(_folder.Sub("copy"));
-        string[] names = ["granted", "namesake", "new", "same-secret"];
-        Lead(_live, term: 1, [.. names.Select(name => Put(Tokens, name, writer))]);
-        var (first, file) = await ArchiveAsync(_live, BackupFiles.Header);
-        using var copy = RowStore.Open(_folder.Sub("copy"));
-        Lead(copy, term: 2, Put(Tokens, "namesake", other), new Operation.Delete(Tokens, Bytes("revoked")));
-        Lead(copy, term: 2, Put(Tokens, "same-secret", reader));
-        copy.Do(new Operation.Compact(3));
-        var later = first.CreatedAt.AddHours(1);
-        await ArchiveAsync(copy, first with { ClusterId = "2222222222222222", Epoch = 2, CreatedAt = later });
-
-        await RestoreAsync(file);
-
-        Assert.Equal(names, Restored(Tokens).Keys);
-        Assert.Equal([writer, writer, writer, reader], Restored(Tokens).Values);
-    }
-
-    [Fact]
-    public async Task Reduction_that_only_an_earlier_restore_has_kept_is_repeated()
-    {
-        var reader = (_writer with { Right = Right.Read }).ToJson();
-        Lead(_live, term: 1, Put(Tokens, "t", _writer.ToJson()));
-        var (_, oldest) = await ArchiveAsync(_live, BackupFiles.Header);
-        Lead(_live, term: 1, Put(Tokens, "u", reader));
-        Lead(_live, term: 1, Put(Tokens, "t", (_writer with { Right = Right.Admin }).ToJson()));
-        var (first, file) = await ArchiveAsync(_live, BackupFiles.Header);
-        Lead(_live, term: 1, Put(Tokens, "t", reader));
-        var (_, lost) = await ArchiveAsync(_live, BackupFiles.Header, since: 3);
-        await RestoreAsync(oldest);
-        using (var second = RowStore.Open(Path.Combine(Data, StorePointer.First.Folder)))
-        {
-            var later = first.CreatedAt.AddHours(1);
-            await ArchiveAsync(second, first with { ClusterId = "2222222222222222", Epoch = 2, CreatedAt = later });
-        }
-
-        Directory.Delete(Data, recursive: true);
-        File.Delete(_folder.Sub(lost));
-
-        await RestoreAsync(file);
-
-        Assert.Equal(Right.Read, TokenRow.Read(Restored(Tokens)["t"]).Right);
-    }
-
-    [Fact]
     public async Task Incarnation_that_shares_no_token_still_revokes()
     {
         _live.Do(Put(SystemTables.Issuers, "id", IssuerOf("'deny':[]")));
@@ -522,13 +473,6 @@ public sealed class RestoredAccessTests : IDisposable
 
     private static Operation.Put Put(string table, string name, byte[] value) =>
         new(table, Bytes(name), value, SystemTables.ContentType);
-
-    /// <summary>Writes as the leader of a term does, which records its timeline.</summary>
-    private static void Lead(RowStore store, long term, params Operation[] operations)
-    {
-        var change = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfTimelines, Transaction.Of(operations));
-        store.Apply(store.Applied.Index + 1, term, RevisionRaise.EntryOf(store, [change]));
-    }
 
     private static string? TextOf(byte[]? json) => json is null ? null : Encoding.UTF8.GetString(json);
 
