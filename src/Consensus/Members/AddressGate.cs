@@ -81,16 +81,12 @@ internal sealed partial class AddressGate(
             _acceptedAt.TryRemove(outdated);
         }
 
-        // The clone of a member whose addition this node has missed must not pass for a read replica. Those never lead
-        // or campaign, and feed only their like.
-        var isFeeding = channel is PeerChannel.Entries or PeerChannel.Heartbeats or PeerChannel.Snapshots;
-        var actsAsMember =
-            claim.Leads
-            || channel is PeerChannel.Votes or PeerChannel.Orders
-            || (isFeeding && members.Current.Find(options.Self.Id) is not { IsReplica: true });
-        var mayBeReplica = known?.IsReplica ?? !actsAsMember;
+        var mayBeReplica =
+            known?.IsReplica ?? !AddressClaim.ActsAsMember(claim, channel, members.Current.Find(options.Self.Id));
+        var address = new AddressClaim(caller, claim, own.Index, mayBeReplica);
         var key = (caller, claim.Index, mayBeReplica);
-        if ((known is not null && caller.Advertises(known.Member)) || Confirms(own) || _acceptedAt.ContainsKey(key))
+        var isListed = known is not null && caller.Advertises(known.Member);
+        if (isListed || address.IsConfirmedBy(own) || _acceptedAt.ContainsKey(key))
         {
             return null;
         }
@@ -106,7 +102,7 @@ internal sealed partial class AddressGate(
             return null;
         }
 
-        if (await IsConfirmedAsync())
+        if (await IsConfirmedAsync(address, own.HasLeader))
         {
             _acceptedAt[key] = own.Index;
             return null;
@@ -114,43 +110,27 @@ internal sealed partial class AddressGate(
 
         RecordRejection(name, own.Index);
         return new CloneRejection($"{name} has a new address, which no known member has confirmed yet", IsFinal: false);
+    }
 
-        async Task<bool> IsConfirmedAsync()
+    /// <summary>Asks the known members, and then consults the operator's options.</summary>
+    private async Task<bool> IsConfirmedAsync(AddressClaim address, bool findsLeader)
+    {
+        var others = members.Current.Members.Where(one => !one.IsReplica && one.Id != options.Self.Id);
+        await foreach (var response in Task.WhenEach(others.Select(one => AskAsync(one.Member))))
         {
-            var findsLeader = own.HasLeader;
-            var listed = members.Current.Members.Where(one => !one.IsReplica).Select(one => one.Member);
-            await foreach (
-                var response in Task.WhenEach(listed.Where(one => one.Id != options.Self.Id).Select(AskAsync))
-            )
+            var (process, report) = await response;
+            if (address.IsConfirmedBy(process) || address.IsConfirmedBy(report))
             {
-                // The caller itself responds if only its URL has changed. An earlier release can't be asked, and an
-                // upgrade must not stall on it.
-                var (process, report) = await response;
-                if (process == caller || process == ProcessStamp.Unknown || (report is not null && Confirms(report)))
-                {
-                    return true;
-                }
-
-                findsLeader |= report is { HasLeader: true };
+                return true;
             }
 
-            // The options may be outdated, so they never overrule a member that has a leader. They count only
-            // for a committed change, or clones would come together through their own options.
-            if (findsLeader || claim.Index <= own.Index || !claim.Members.Contains(caller.AddressHash))
-            {
-                return false;
-            }
-
-            return options.SpecifiedAddresses.Any(caller.Advertises)
-                || Array.Exists(await AskAtJoinAsync(), report => report is not null && Confirms(report));
+            findsLeader |= report is { HasLeader: true };
         }
 
-        // Reports leave out the read replicas, so one of those only has to agree about the other members.
-        bool Confirms(MembersReport report) =>
-            report.Index >= own.Index
+        return address.MayRelyOnOptions(findsLeader)
             && (
-                report.Members.Contains(caller.AddressHash)
-                || (mayBeReplica && report.Members.SequenceEqual(claim.Members))
+                options.SpecifiedAddresses.Any(address.Caller.Advertises)
+                || Array.Exists(await AskAtJoinAsync(), address.IsConfirmedBy)
             );
     }
 
