@@ -49,32 +49,35 @@ internal sealed partial class MembershipRules
         }
 
         var next = WithSwaps(view, old, moved, move);
-        if (CheckAddresses(view with { Current = next }, moved) is { } taken)
-        {
-            return taken;
-        }
+        return CheckAddresses(view with { Current = next }, moved)
+            ?? (atNew is null ? CheckQuorumWithout(view, old, moved, next, move) : CheckLeaderAddress(view, old, move))
+            ?? DecideRole(view, old, moved, next);
+    }
 
-        if (old.Id == view.Leader && atNew is not null && UnusableAddress(view, old.Member, move) is { } unusable)
-        {
-            return Reject(
-                MembershipRejection.WouldLoseQuorum,
-                $"the other members could not reach the leader {old.Id} at {unusable}. Check the address, restart "
-                    + "the node with it, or use --force"
-            );
-        }
-
-        var losesVoter = moved.IsVoter && moved.Member.Peer != old.Member.Peer && atNew is null;
+    /// <summary>Checks a move to addresses where nothing responds.</summary>
+    /// <returns>Null if the cluster can do without the member.</returns>
+    private MembershipDecision? CheckQuorumWithout(
+        MembershipView view,
+        ConfiguredMember old,
+        ConfiguredMember moved,
+        ClusterConfiguration next,
+        MemberChange.Alter move
+    )
+    {
+        var losesVoter = moved.IsVoter && moved.Member.Peer != old.Member.Peer;
 #if CHAOS
         losesVoter &= !StateMachine.Mutant.Is(StateMachine.MemberMutants.MoveWithoutQuorum);
 #endif
+        // A single voter needs no connection for its quorum.
+        if (!losesVoter || move.IsForced || next.Majority <= 1)
+        {
+            return null;
+        }
 
         // If the member is down already, the move takes nothing away, so the others need not have caught up.
         Func<MembershipView, string, bool> counts = Responds(view, old.Id) ? IsHealthy : Responds;
         var remaining = next.Voters.Count(voter => voter.Id != old.Id && counts(view, voter.Id));
-
-        // A single voter needs no connection for its quorum.
-        losesVoter &= !move.IsForced && next.Majority > 1;
-        if (losesVoter && remaining < next.Majority)
+        if (remaining < next.Majority)
         {
             return Reject(
                 MembershipRejection.WouldLoseQuorum,
@@ -84,10 +87,21 @@ internal sealed partial class MembershipRules
         }
 
         // A leader that nobody can call would still count itself as healthy in the next change.
-        return losesVoter && old.Id == view.Leader
-            ? new MembershipDecision.HandOverFirst()
-            : DecideRole(view, old, moved, next);
+        return old.Id == view.Leader ? new MembershipDecision.HandOverFirst() : null;
     }
+
+    private static MembershipDecision.Reject? CheckLeaderAddress(
+        MembershipView view,
+        ConfiguredMember old,
+        MemberChange.Alter move
+    ) =>
+        old.Id == view.Leader && UnusableAddress(view, old.Member, move) is { } unusable
+            ? Reject(
+                MembershipRejection.WouldLoseQuorum,
+                $"the other members could not reach the leader {old.Id} at {unusable}. Check the address, restart "
+                    + "the node with it, or use --force"
+            )
+            : null;
 
     /// <summary>The leader also reaches itself at a loopback address, which no other machine can use.</summary>
     private static string? UnusableAddress(MembershipView view, Member leader, MemberChange.Alter move)

@@ -47,6 +47,14 @@ internal sealed class HandOverRules(TimeSpan firstWait)
     private readonly Dictionary<string, (int Count, TimeSpan At)> _strikes = new(StringComparer.Ordinal);
     private long _term;
 
+    /// <summary>Why the leader wants a voter to succeed it.</summary>
+    private enum Reason
+    {
+        None,
+        Priority,
+        Disk,
+    }
+
     /// <summary>Called periodically on the leader. The caller hands over to the voter that it returns.</summary>
     /// <param name="leader">The leader itself, whose <c>Match</c> is the end of its log.</param>
     /// <param name="now">The time since the node's start.</param>
@@ -59,32 +67,19 @@ internal sealed class HandOverRules(TimeSpan firstWait)
             _fitSince.Clear();
         }
 
-        // A leader whose disk is low rejects writes. Handing over helps only if a majority of the voters has space.
-        var voterCount = others.Count + 1;
-        var isMajorityFit = others.Count(IsFit) > voterCount / 2;
-        var mustLeave = leader.IsDiskLow && isMajorityFit;
-#if CHAOS
-        mustLeave &= !StateMachine.Mutant.Is(StateMachine.ReplicationMutants.LeadWithLowDisk);
-#endif
+        var isMajorityFit = others.Count(IsFit) > (others.Count + 1) / 2;
         VoterView? best = null;
         foreach (var voter in others)
         {
-            var isNeeded = mustLeave || (voter.HasBetterDisk && isMajorityFit);
-            var wait = isNeeded || leader.Priority == 0 ? firstWait * UrgentShare : firstWait;
-            var isWanted = isNeeded || voter.Priority > leader.Priority;
+            var reason = ReasonFor(voter, leader, isMajorityFit);
             var isFit = IsFit(voter);
-            var reachesEnough = isNeeded || voter.Reach >= Math.Max(leader.Reach, 1);
 #if CHAOS
-            reachesEnough |= StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToCutOff);
-            isWanted |=
-                voter.Priority == leader.Priority
-                && StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToEqual);
             isFit |= voter.IsHealthy && StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToLowDisk);
 #endif
             if (!isFit)
             {
                 var wasFit = _fitSince.Remove(voter.Id);
-                if (wasFit && isWanted)
+                if (wasFit && reason != Reason.None)
                 {
                     AddStrike(voter.Id, now);
                 }
@@ -93,8 +88,7 @@ internal sealed class HandOverRules(TimeSpan firstWait)
             }
 
             _fitSince.TryAdd(voter.Id, (now, leader.Match));
-            var hasWaited = HasBeenFitFor(wait, voter, now);
-            if (isWanted && reachesEnough && hasWaited && IsBetter(voter, best))
+            if (WaitFor(voter, leader, reason) is { } wait && HasBeenFitFor(wait, voter, now) && IsBetter(voter, best))
             {
                 best = voter;
             }
@@ -107,6 +101,36 @@ internal sealed class HandOverRules(TimeSpan firstWait)
         }
 
         return best?.Id;
+    }
+
+    private static Reason ReasonFor(VoterView voter, VoterView leader, bool isMajorityFit)
+    {
+        var (isDiskLow, outranks) = (leader.IsDiskLow, voter.Priority > leader.Priority);
+#if CHAOS
+        isDiskLow &= !StateMachine.Mutant.Is(StateMachine.ReplicationMutants.LeadWithLowDisk);
+        outranks |=
+            voter.Priority == leader.Priority
+            && StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToEqual);
+#endif
+        // A leader whose disk is low rejects writes. Handing over helps only if a majority of the voters has space.
+        return isMajorityFit && (isDiskLow || voter.HasBetterDisk) ? Reason.Disk
+            : outranks ? Reason.Priority
+            : Reason.None;
+    }
+
+    /// <summary>How long a voter without strikes must have been fit; null if it is not a candidate.</summary>
+    private TimeSpan? WaitFor(VoterView voter, VoterView leader, Reason reason)
+    {
+        var reachesEnough = voter.Reach >= Math.Max(leader.Reach, 1);
+#if CHAOS
+        reachesEnough |= StateMachine.Mutant.Is(StateMachine.ReplicationMutants.HandOverToCutOff);
+#endif
+        return reason switch
+        {
+            Reason.Disk => firstWait * UrgentShare,
+            Reason.Priority when reachesEnough => leader.Priority == 0 ? firstWait * UrgentShare : firstWait,
+            _ => null,
+        };
     }
 
     private static bool IsFit(VoterView voter) => voter is { IsHealthy: true, IsDiskLow: false };
