@@ -20,7 +20,7 @@ internal sealed class EnsurePlan
         Revision = rows.Position.Revision;
         _existing = node.Definitions.Find(rows, wanted.Name, Revision);
         Union = wanted.UnionWith(_existing, mayChange);
-        Rejection = Union.Conflict is { } conflict ? TablePut.TableConflict(conflict) : CompareIndexes(rows, mayChange);
+        Rejection = TablePut.TableConflict(Union.Conflict) ?? CompareIndexes(rows, mayChange);
         Rejection ??= node.Options.ProtectColumns ? RejectDropped(rows) : null;
     }
 

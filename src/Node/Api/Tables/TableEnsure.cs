@@ -218,7 +218,7 @@ internal sealed class TableEnsure(WantedTable wanted, bool isDryRun, ReadOnlyMem
             using var json = JsonDocument.Parse(DefinitionWriter.ForCaller(union.Definition), StrictJson.Options);
             var error = RequestedDefinition.Read(TableName, json.RootElement, union.Definition, out requested);
             requested = requested with { IsEnsure = true };
-            return error is null ? null : TableConflict(error);
+            return TableConflict(error);
         }
     }
 }

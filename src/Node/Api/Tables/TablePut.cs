@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
@@ -186,7 +187,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         }
     }
 
-    /// <summary>Builds the definition to store, step by step. Each step may reject it.</summary>
+    /// <summary>Decides the definition, checks it against indexes and rows, and builds the transaction.</summary>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
@@ -196,45 +197,17 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(unspecified);
         }
 
-        var protects = request.Node.Options.ProtectColumns;
         if (
-            Ensures
-            && protects
-            && ProtectedDrops.CheckEnsure(rows, table, existing?.Definition, specified.Definition) is { } returning
+            DecideDefinition(request, rows, existing, out var definition, out var checks, out var further) is
+            { } rejection
         )
         {
-            return Plan.Reject(TableConflict(returning));
-        }
-
-        if (
-            MergeWithExisting(request, existing, out var requested, out var definition, out var checks) is
-            { } mergeError
-        )
-        {
-            return Plan.Reject(TableConflict(mergeError));
-        }
-
-        if (DecidePlacement(request, existing, ref definition, out var further) is { } placementProblem)
-        {
-            return Plan.Reject(placementProblem);
-        }
-
-        if (request.Node.Sites.DecideSharing(rows, existing, specified, isForced, ref definition) is { } sharingError)
-        {
-            return Plan.Reject(TableConflict(sharingError));
-        }
-
-        var sumError = PreconditionHolds(request, existing)
-            ? MergeDefinition.CheckColumns(existing?.Definition, definition, rows.SizeOf(table), protects, checks)
-            : null;
-        if (sumError is not null)
-        {
-            return Plan.Reject(TableConflict(sumError));
+            return Plan.Reject(rejection);
         }
 
         var wasShared = existing is { Definition.Sites.IsEmpty: false };
         _endsSharing = wasShared && definition.Sites.IsEmpty;
-        CollectWarnings(request, rows, existing, requested, definition);
+        CollectWarnings(request, rows, existing, definition);
 
         // Only an ensure raises the state version for these records.
         var keepsRecords = Ensures || Writable.At(request.Node.Consensus.StateVersion).EnsuredTables;
@@ -271,7 +244,8 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(RowCheck.Outdated);
         }
 
-        var records = protects && Writable.At(request.Node.Consensus.StateVersion).DroppedNames;
+        var records =
+            request.Node.Options.ProtectColumns && Writable.At(request.Node.Consensus.StateVersion).DroppedNames;
         further = [.. further, .. ProtectedDrops.TrackColumns(rows, table, existing?.Definition, definition, records)];
         if (further.Length + 2 > Transaction.MaximumOperations)
         {
@@ -290,114 +264,71 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         return Plan.Propose(EncodeInOldestFormat(define, definition, wasShared));
     }
 
-    /// <summary>Merges the caller's definition with that of the existing table, if there is one.</summary>
+    /// <summary>Completes the caller's definition, step by step. The first rejection ends that.</summary>
     /// <param name="existing">The table; null if it is new.</param>
-    /// <param name="requested">The caller's definition, with the sharing that it inherits.</param>
-    /// <param name="merged">The same, plus the values that older rows show in added columns.</param>
     /// <param name="checks">The changes of columns that a <see cref="RowCheck"/> must verify on all rows.</param>
-    /// <returns>Why the table can't be changed like this; null if it can.</returns>
-    private ValidationError? MergeWithExisting(
+    /// <param name="layout">What stores the first layout of a new sharded table.</param>
+    private Problem? DecideDefinition(
         RequestContext request,
+        IRowReader rows,
         Table? existing,
-        out TableDefinition requested,
-        out TableDefinition merged,
-        out List<ColumnCheck> checks
+        out TableDefinition definition,
+        out List<ColumnCheck> checks,
+        out Operation[] layout
     )
     {
-        checks = [];
-        requested = specified.Definition;
-        merged = requested;
-        if (existing is null)
-        {
-            return null;
-        }
+        (definition, checks, layout) = (specified.Definition, [], []);
+        var (before, protects) = (existing?.Definition, request.Node.Options.ProtectColumns);
+        return TableConflict(Ensures && protects ? ProtectedDrops.CheckEnsure(rows, table, before, definition) : null)
+            ?? TableConflict(existing is null ? null : MergeWithExisting(request, existing, ref definition, ref checks))
+            ?? DecidePlacement(request, existing, ref definition, out layout)
+            ?? TableConflict(request.Node.Sites.DecideSharing(rows, existing, specified, isForced, ref definition))
+            ?? TableConflict(
+                PreconditionHolds(request, existing)
+                    ? MergeDefinition.CheckColumns(before, definition, rows.SizeOf(table), protects, checks)
+                    : null
+            );
+    }
 
-        if (DefinitionChange.KeepFormats(existing.Definition, ref requested) is { } unfit)
-        {
-            return unfit;
-        }
-
-        var omitsSharing =
-            !existing.Definition.Sites.IsEmpty && !specified.HasSites && specified.Definition.Leaderless is null;
+    /// <summary>Lets the caller's definition inherit the formats and the sharing, and validates the change.</summary>
+    private ValidationError? MergeWithExisting(
+        RequestContext request,
+        Table existing,
+        ref TableDefinition definition,
+        ref List<ColumnCheck> checks
+    )
+    {
+        var before = existing.Definition;
+        var omitsSharing = !before.Sites.IsEmpty && specified is { HasSites: false, Definition.Leaderless: null };
         var namesRevision = request.Options is { IfMatch.Any: false };
-        if (
-            omitsSharing
-            && request.Node.Sites.InheritSharing(existing.Definition, namesRevision, ref requested) is { } error
-        )
+        var error =
+            DefinitionChange.KeepFormats(before, ref definition)
+            ?? (omitsSharing ? request.Node.Sites.InheritSharing(before, namesRevision, ref definition) : null);
+
+        // A failed precondition is left to the transaction, which reports it instead of an error in the change.
+        if (error is not null || !PreconditionHolds(request, existing))
         {
             return error;
         }
 
-        merged = requested;
-
-        // A failed precondition is left to the transaction, which reports it instead of an error in the change.
-        if (!PreconditionHolds(request, existing))
-        {
-            return null;
-        }
-
-        // A column that must start empty also forgets the default of a dropped column of the same name.
-        var before = existing.Definition;
-        var emptyColumn = NamedColumn is { } name && FormerColumn.StartsEmpty(before, name, Erases) ? name : null;
-        before = before with { ChangedDefaults = before.ChangedDefaults.RemoveAll(old => old.Name == emptyColumn) };
-        if (
-            request.Node.Options.ProtectColumns
-            && ProtectedDrops.CheckFormats(before, requested, emptyColumn) is { } unsafeReturn
-        )
-        {
-            return unsafeReturn;
-        }
-
-        if (DefinitionChange.Decide(before, requested, out merged, out checks) is { } impossible)
-        {
-            return impossible;
-        }
-
-        var isDeliberate = NamedColumn is not null || namesRevision;
-        var isProtected = before.IsEnsured || request.Node.Options.ProtectColumns;
-        if (isProtected && !isDeliberate && DefinitionChange.CheckEnsured(before, merged) is { } narrowing)
-        {
-            return narrowing;
-        }
-
-        // A check of all rows must pause the table's writes. This leader can't pause those at other sites, or those of
-        // a table without a leader, so such a table rejects the change.
-        if (checks.Count > 0 && !(before is { Leaderless: null, Sites.IsEmpty: true } && merged.Sites.IsEmpty))
-        {
-            return checks[0].Error;
-        }
-
-        // Rows keep the values of dropped columns, and a new column of the same name would show them. They must be
-        // erased if it starts empty, and otherwise converted to its format. A table under its first definition (Version
-        // 1) has no such values, unless it was copied from another site.
-        var mayHaveOldValues = existing.Version > 1 || !before.Sites.IsEmpty || checks.Count > 0;
-        if (emptyColumn is not null && mayHaveOldValues)
-        {
-            var column = merged.Columns[merged.IndexOf(emptyColumn)];
-            checks = [new ColumnCheck(Before: null, column, checks.FirstOrDefault()?.Error) { StartsEmpty = true }];
-        }
-        else if (mayHaveOldValues)
-        {
-            checks.AddRange([.. DefinitionChange.Conversions(before, merged, checks)]);
-        }
-
-        return null;
+        return DefinitionChange.DecideRequest(
+            existing,
+            emptyColumn: NamedColumn is { } name && FormerColumn.StartsEmpty(before, name, Erases) ? name : null,
+            isDeliberate: NamedColumn is not null || namesRevision,
+            request.Node.Options.ProtectColumns,
+            ref definition,
+            out checks
+        );
     }
 
     /// <summary>Remembers what the response and the log will say about the new definition.</summary>
-    private void CollectWarnings(
-        RequestContext request,
-        IRowReader rows,
-        Table? existing,
-        TableDefinition requested,
-        TableDefinition definition
-    )
+    private void CollectWarnings(RequestContext request, IRowReader rows, Table? existing, TableDefinition definition)
     {
         _isPlacedAtVoters =
             existing is null
             && definition.Leaderless is { Partitions: > 0 }
-            && requested.Leaderless is { Partitions: 0 } requestedSettings
-            && requestedSettings.N == request.Node.Leaderless?.Voters;
+            && specified.Definition.Leaderless is { Partitions: 0 } requested
+            && requested.N == request.Node.Leaderless?.Voters;
         _notes = DefinitionNotes.Of(specified, existing?.Definition, definition);
         var hidden = HiddenColumns.WarningsOf(rows, table, existing?.Definition, definition);
         var erased = Erased.Select(static name => $"the hidden values of a former column {name} were erased");
@@ -442,8 +373,9 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
     /// <summary>The revision of a table's definition; 0 if there is no table.</summary>
     private static long RevisionOf(Table? existing) => existing?.Revision ?? 0;
 
-    public static Problem TableConflict(ValidationError error) =>
-        new(ProblemCode.TableConflict, $"{error.Path} {error.Detail}", error.Path);
+    [return: NotNullIfNotNull(nameof(error))]
+    public static Problem? TableConflict(ValidationError? error) =>
+        error is null ? null : new(ProblemCode.TableConflict, $"{error.Path} {error.Detail}", error.Path);
 
     /// <summary>
     /// Encodes the transaction in the oldest entry format whose readers understand the definition. That keeps it from a

@@ -123,11 +123,65 @@ internal static class DefinitionChange
         return null;
     }
 
+    /// <summary>Validates a client's change, which must also respect protected columns and dropped values.</summary>
+    /// <param name="emptyColumn">A new column that must not show the values of a dropped one; null for none.</param>
+    /// <param name="isDeliberate">Whether the request names a column or a revision, and so may drop and narrow.</param>
+    /// <param name="protects">Whether <c>--protect-columns</c> is set.</param>
+    /// <param name="after">The requested definition, and afterwards the one to store.</param>
+    public static ValidationError? DecideRequest(
+        Table existing,
+        string? emptyColumn,
+        bool isDeliberate,
+        bool protects,
+        ref TableDefinition after,
+        out List<ColumnCheck> checks
+    )
+    {
+        // A column that must start empty also forgets the default of a dropped column of the same name.
+        var before = existing.Definition;
+        before = before with { ChangedDefaults = before.ChangedDefaults.RemoveAll(old => old.Name == emptyColumn) };
+        checks = [];
+        var mayNarrow = isDeliberate || !(before.IsEnsured || protects);
+        var error =
+            (protects ? ProtectedDrops.CheckFormats(before, after, emptyColumn) : null)
+            ?? Decide(before, after, out after, out checks)
+            ?? (mayNarrow ? null : CheckEnsured(before, after));
+        if (error is not null)
+        {
+            return error;
+        }
+
+        // A check of all rows must pause the table's writes. This leader can't pause those at other sites, or those of
+        // a leaderless table, so such a table rejects the change.
+        if (checks.Count > 0 && !(before is { Leaderless: null, Sites.IsEmpty: true } && after.Sites.IsEmpty))
+        {
+            return checks[0].Error;
+        }
+
+        // Rows keep the values of dropped columns, and a new column of the same name would show them. They must be
+        // erased if it starts empty, and otherwise converted to its format. A table under its first definition (Version
+        // 1) has no such values, unless it was copied from another site.
+        if (existing.Version > 1 || !before.Sites.IsEmpty || checks.Count > 0)
+        {
+            checks = emptyColumn is null
+                ? [.. checks, .. Conversions(before, after, checks)]
+                :
+                [
+                    new(Before: null, after.Columns[after.IndexOf(emptyColumn)], checks.FirstOrDefault()?.Error)
+                    {
+                        StartsEmpty = true,
+                    },
+                ];
+        }
+
+        return null;
+    }
+
     /// <summary>
     /// Further checks, for the new columns that have a format and no check yet. Rows may still have values from a
     /// dropped column of the same name, which must be converted to that format.
     /// </summary>
-    public static IEnumerable<ColumnCheck> Conversions(
+    private static IEnumerable<ColumnCheck> Conversions(
         TableDefinition before,
         TableDefinition after,
         List<ColumnCheck> checks
@@ -156,7 +210,7 @@ internal static class DefinitionChange
         select new ColumnCheck(old, column, Error: null);
 
     /// <summary>Rejects a change that takes something from the programs which have ensured the table.</summary>
-    public static ValidationError? CheckEnsured(TableDefinition before, TableDefinition after) =>
+    private static ValidationError? CheckEnsured(TableDefinition before, TableDefinition after) =>
         string.Join(", ", HiddenColumns.Missing(before, after).Concat(Narrowed(before, after))) is [_, ..] lost
             ? new ValidationError(
                 "columns",
