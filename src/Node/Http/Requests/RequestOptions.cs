@@ -206,31 +206,10 @@ internal sealed class RequestOptions : CallerOptions
         }
     }
 
-    /// <summary>
-    /// Parses the header with which another cluster (site) forwards a write of rows that only this one may write. Its
-    /// form is <c>SITE [HASH] [POSITION] [RUN] [by=CREDENTIAL]</c>. The hash is that of the client's original request.
-    /// The position (claim) and the run tell the sender from a cluster that runs on a copy of its disks.
-    /// </summary>
     private Problem? SetSendingSite(string name, string value)
     {
-        var parts = value.Split(SendingSite.CredentialPrefix, 2);
-        var words = parts[0].Split(' ');
-        var run = words.Length > 1 ? SiteIds.Read(words[^1]) : null;
-        words = run is null ? words : words[..^1];
-        var claim = SiteIds.ReadClaim(words[^1]);
-        From = (claim is null ? words : words[..^1]) switch
-        {
-            [var site] => new SendingSite(site, Hash: null, claim ?? default, run),
-            [var site, { Length: 32 } hash] when hash.All(char.IsAsciiHexDigit) => new SendingSite(
-                site,
-                StateMachine.Hash128.Read(Convert.FromHexString(hash)),
-                claim ?? default,
-                run
-            ),
-            _ => null,
-        };
-        From = From is not null && parts is [_, var credential] ? From with { Credential = credential } : From;
-        return From is not null && NodeName.IsValid(From.Site)
+        From = SendingSite.Parse(value);
+        return From is not null
             ? null
             : Problem.Malformed(
                 name,

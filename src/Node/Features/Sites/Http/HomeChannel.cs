@@ -320,22 +320,18 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             headers.Add((HeaderNames.IdempotencyRepeat, repeat));
         }
 
-        // Name this site as the sender, if the home's release knows that header: "SITE [HASH] [POSITION] [RUN]".
-        if (PageFeatures.Of(site.Format).SenderHeader)
+        // A home of an earlier release rejects the parts of this header that it does not know.
+        if (PageFeatures.Of(site.Format) is { SenderHeader: true } home)
         {
             // Each attempt may translate If-Match to another revision of the home. The hash of the client's own request
             // shows the home that a retry is still the same request.
-            var hash = key is not null && !call.Options.When.Revisions.IsEmpty ? $" {call.HashOf(body)}" : "";
-            var position = claim.Timeline != 0 ? $" {SiteIds.TextOfClaim(claim)}" : "";
-            var run =
-                PageFeatures.Of(site.Format).Runs && call.Api.Get<SiteService>().ReadLiveRun() is { } id
-                    ? $" {SiteIds.Text(id)}"
-                    : "";
-            var by =
-                PageFeatures.Of(site.Format).StandbyCallers && StandbyCredential.Of(call) is { } credential
-                    ? SendingSite.CredentialPrefix + credential
-                    : "";
-            headers.Add((HeaderNames.FromSite, HomeRouter.LocalSiteOf(call.Api) + hash + position + run + by));
+            Hash128? hash = key is not null && !call.Options.When.Revisions.IsEmpty ? call.HashOf(body) : null;
+            var run = home.Runs ? call.Api.Get<SiteService>().ReadLiveRun() : null;
+            var sender = new SendingSite(HomeRouter.LocalSiteOf(call.Api) ?? "", hash, claim, run)
+            {
+                Credential = home.StandbyCallers ? StandbyCredential.Of(call) : null,
+            };
+            headers.Add((HeaderNames.FromSite, sender.ToHeader()));
         }
 
         return headers;
