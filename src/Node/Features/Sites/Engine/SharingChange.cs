@@ -379,13 +379,11 @@ internal static class SharingChange
     {
         // Homes are not compared, and moving one needs neither the owner nor a new edition: each has its own counter.
         var self = OwnSite.Read(rows)!;
-        var (hasSameShape, hasSameSites) = (
-            SitesDefinition.IsSameShape(before, after),
-            before.Sites.SequenceEqual(after.Sites)
-        );
-        var unites = PageFeatures.Of(PageFormats.OfAll(rows, after.Sites)).UnitedDefinitions;
+        var requestedSites = after.Sites;
+        var isUnchanged = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(requestedSites);
+        var unites = AllUnite(rows, requestedSites);
         var owner = failovers.OwnerOf(before, self.Name);
-        if (!(hasSameShape && hasSameSites) && owner != self.Name)
+        if (!isUnchanged && owner != self.Name)
         {
             if (isForced)
             {
@@ -395,50 +393,75 @@ internal static class SharingChange
                     Sites = [self.Name, .. after.Sites.Remove(self.Name)],
                 };
             }
-            else if (!(unites && hasSameSites && DefinitionChanges.OnlyWidens(before, after, mayRaiseQuotas: isEnsure)))
+            else if (ValidateWidening(before, after, owner, unites, isEnsure) is { } error)
             {
-                return NotOwner(before.Sites[0], owner, unites);
-            }
-            else if (RevealsFormerColumn(before, after))
-            {
-                // Only the owner knows whether it dropped the column on purpose, and so must keep its values hidden.
-                return new ValidationError(
-                    "columns",
-                    $"would show the values of a dropped one, which only {owner} can bring back"
-                );
+                return error;
             }
         }
 
         var step = failovers.OfStandby(before.Sites[0], before) is { IsForced: true } ? StepPastLostOwner : 1;
-        var needsEdition = !before.Sites.SequenceEqual(after.Sites) || !(unites || (hasSameShape && hasSameSites));
+        var needsEdition = !before.Sites.SequenceEqual(after.Sites) || !(unites || isUnchanged);
         var sharing = before.Sharing with
         {
             Edition = before.Sharing.Edition + (needsEdition ? step : 0),
             // After a restore or a rollback, IsHeld blocks the writes to the rows whose home this site is, until it has
             // caught up with all other sites. Forcing an unchanged definition is how an operator lifts that block.
-            IsHeld = before.Sharing.IsHeld && !(isForced && hasSameShape && hasSameSites),
+            IsHeld = before.Sharing.IsHeld && !(isForced && isUnchanged),
+            Changes = RecordChanges(rows, before, after, requestedSites, self.Id),
         };
-
-        // Once a table has recorded changes, it records all, or an earlier one would win over this one.
-        if (!hasSameShape && (unites || sharing.Changes is not null))
-        {
-            sharing = sharing with { Changes = DefinitionChanges.Of(before).Record(before, after, self.Id).ToText() };
-        }
-
-        // A new site has yet to report its release, and has made no concurrent change.
-        var stayingFormat = PageFormats.OfAll(rows, before.Sites.Intersect(after.Sites));
-        if (!hasSameSites && (PageFeatures.Of(stayingFormat).UnitedDefinitions || sharing.Changes is not null))
-        {
-            var changes = DefinitionChanges.Parse(sharing.Changes).RecordSites(before.Sites, after.Sites, self.Id);
-            sharing = sharing with { Changes = changes.ToText() };
-        }
-
         after = after with { Sharing = sharing };
         return null;
     }
 
-    private static bool RevealsFormerColumn(TableDefinition before, TableDefinition after) =>
-        before.FormerColumns.Any(former => former.IsRevealed(before, after));
+    private static bool AllUnite(IRowReader rows, IEnumerable<string> sites) =>
+        PageFeatures.Of(PageFormats.OfAll(rows, sites)).UnitedDefinitions;
+
+    /// <summary>Once a table has recorded changes, it records all, or an earlier one would win over this one.</summary>
+    /// <param name="requestedSites">The sites in the request's order, which a forced change may have altered.</param>
+    private static string? RecordChanges(
+        IRowReader rows,
+        TableDefinition before,
+        TableDefinition after,
+        IEnumerable<string> requestedSites,
+        ulong selfId
+    )
+    {
+        var changes = before.Sharing.Changes;
+        if (!SitesDefinition.IsSameShape(before, after) && (changes is not null || AllUnite(rows, after.Sites)))
+        {
+            changes = DefinitionChanges.Of(before).Record(before, after, selfId).ToText();
+        }
+
+        // A new site has yet to report its release, and has made no concurrent change.
+        var staying = before.Sites.Intersect(after.Sites);
+        return !before.Sites.SequenceEqual(requestedSites) && (changes is not null || AllUnite(rows, staying))
+            ? DefinitionChanges.Parse(changes).RecordSites(before.Sites, after.Sites, selfId).ToText()
+            : changes;
+    }
+
+    /// <summary>Validates a change at a site that is not the owner.</summary>
+    private static ValidationError? ValidateWidening(
+        TableDefinition before,
+        TableDefinition after,
+        string owner,
+        bool unites,
+        bool isEnsure
+    )
+    {
+        var keepsSites = before.Sites.SequenceEqual(after.Sites);
+        if (!(unites && keepsSites && DefinitionChanges.OnlyWidens(before, after, mayRaiseQuotas: isEnsure)))
+        {
+            return NotOwner(before.Sites[0], owner, unites);
+        }
+
+        // Only the owner knows whether it dropped the column on purpose, and so must keep its values hidden.
+        return before.FormerColumns.Any(former => former.IsRevealed(before, after))
+            ? new ValidationError(
+                "columns",
+                $"would show the values of a dropped one, which only {owner} can bring back"
+            )
+            : null;
+    }
 
     private static ValidationError NotOwner(string first, string owner, bool unites) =>
         new(
