@@ -22,7 +22,7 @@ internal sealed record ComparisonSchedule(TimeSpan Period, Func<long> RequestedR
 internal sealed partial class ComparisonRounds(
     LocalSite local,
     ComparisonSchedule schedule,
-    PageRequests requests,
+    PageFetcher fetcher,
     LinkStatus status,
     ILogger log
 )
@@ -121,7 +121,7 @@ internal sealed partial class ComparisonRounds(
             site,
             head,
             followed,
-            fetch: query => requests.GetCompletePageAsync(self, site, query, stop),
+            fetch: query => fetcher.GetCompletePageAsync(self, site, query, stop),
             stop
         );
         _lastComparisonStep = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));

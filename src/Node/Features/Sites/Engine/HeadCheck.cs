@@ -14,6 +14,27 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
 {
     private readonly SiteRollbackDetector _localRollback = new(local);
 
+    /// <summary>Checks every head as soon as it arrives, also during a table copy or a comparison.</summary>
+    /// <exception cref="LinkException">The page is from another cluster, or its clock is too far ahead.</exception>
+    public async Task VerifySenderAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
+    {
+        ThrowIfOtherCluster(site, head);
+        var skew = TimeSpan.FromMicroseconds(head.Clock - local.Now);
+
+        // A failover and the link's status must take effect even if the clock then rejects the page.
+        await WriteFence.ApplyAsync(local, self.Name, site, head, stop);
+        status.NoteResponse(head, skew);
+        status.NoteMissing(site, head);
+        if (skew > IncomingChanges.MaxClockLead)
+        {
+            throw new LinkException(
+                LinkReason.Clock,
+                $"the remote site's clock is {(long)skew.TotalSeconds} s ahead of this site's, so its writes would "
+                    + "win conflicts for that long: synchronize the clocks"
+            );
+        }
+    }
+
     /// <summary>Handles a rollback, a departure from a table, a restore, a compaction or an upgrade.</summary>
     /// <param name="storedOther">What this site has stored about the other one.</param>
     /// <returns>
@@ -68,6 +89,28 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         }
 
         return false;
+    }
+
+    private static void ThrowIfOtherCluster(SiteRow site, PageHead head)
+    {
+        if (head.Site.Name != site.Name)
+        {
+            throw new LinkException(
+                LinkReason.OtherSite,
+                $"the cluster at the remote site's address is called {head.Site.Name}"
+            );
+        }
+
+        // A restore changes a site's id and keeps its first id, so another first id means another cluster. The site's
+        // row has 0 for both until the link has stored the first response.
+        if (site.Id != 0 && head.Site.FirstId != site.FirstId)
+        {
+            throw new LinkException(
+                LinkReason.OtherSite,
+                $"a different cluster now uses the site name {site.Name}. If it replaces a lost one, run 'raftctl site "
+                    + $"remove {site.Name}' and add it again; otherwise rename it"
+            );
+        }
     }
 
     /// <summary>

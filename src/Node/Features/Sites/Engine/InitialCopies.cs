@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// Example: the link follows <c>orders</c> up to revision 100, and <c>items</c> was shared at revision 120. The link
 /// first applies the next page, which ends at 130. It then copies <c>items</c> as of 130, and follows both from 131 on.
 /// </remarks>
-internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequests requests, LinkStatus status)
+internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageFetcher fetcher, LinkStatus status)
 {
     /// <summary>
     /// A transfer requests page 2 before it has applied page 1. So only its third request shows that it can both fetch
@@ -100,7 +100,7 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageRequ
                 status.ReportFault(problem);
             }
 
-            return requests.GetCompletePageAsync(self, site, query, stop);
+            return fetcher.GetCompletePageAsync(self, site, query, stop);
         }
     }
 

@@ -48,7 +48,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
 
     /// <summary>
     /// A site's addresses, with the most recently failed last, so that a hanging node does not fail every request. This
-    /// is for single requests, such as a write to a home. A link keeps its own place in the list (<c>PageRequests</c>).
+    /// is for single requests, such as a write to a home. A link keeps its own place in the list (<c>PageFetcher</c>).
     /// </summary>
     public IEnumerable<Uri> AddressesOf(SiteRow site) =>
         site.Urls.OrderBy(url => _lastFailureNumber.GetValueOrDefault(url));

@@ -40,7 +40,7 @@ internal sealed class SiteLink
     private readonly LinkCursor _cursor;
     private readonly ObjectFailures _bugs;
     private readonly LinkStatus _status;
-    private readonly PageRequests _requests;
+    private readonly PageFetcher _fetcher;
     private readonly HeadCheck _heads;
     private readonly DefinitionSync _definitions;
     private readonly InitialCopies _copies;
@@ -58,12 +58,12 @@ internal sealed class SiteLink
         _bugs = new ObjectFailures("link to", local.Time);
         _cursor = new LinkCursor(local.Time);
         _status = new LinkStatus(name, local.Time, log);
-        _requests = new PageRequests(name, local, client, _status);
         _heads = new HeadCheck(local, _cursor, _status, log);
+        _fetcher = new PageFetcher(client, _heads, local.Time);
         _definitions = new DefinitionSync(local, log);
-        _copies = new InitialCopies(local, _cursor, _requests, _status);
+        _copies = new InitialCopies(local, _cursor, _fetcher, _status);
         _pages = new PageApplier(local, _cursor);
-        _comparisons = new ComparisonRounds(local, schedule, _requests, _status, log);
+        _comparisons = new ComparisonRounds(local, schedule, _fetcher, _status, log);
     }
 
     /// <summary>Safe to read from any thread.</summary>
@@ -78,7 +78,7 @@ internal sealed class SiteLink
             {
                 await StepAsync(stop);
                 _failuresInRow = 0;
-                _requests.NoteSuccess();
+                _fetcher.NoteSuccess();
             }
             catch (MissingBaseException)
             {
@@ -118,7 +118,7 @@ internal sealed class SiteLink
         using var body = new PageBody(StagedChunks.MaxChunkBytes, _local.Time);
         var deltas = _cursor.AcceptsDeltas(self, site) ? new DeltaExpander() : null;
         var options = new PageOptions(Deltas: deltas is not null, _cursor.NeedsEcho, _local.Position);
-        var page = await _requests.GetPageAsync(self, site, query, options, body, stop);
+        var page = await _fetcher.GetPageAsync(self, site, query, options, body, stop);
         var head = page.Head;
         _isCaughtUp = false;
 
@@ -263,7 +263,7 @@ internal sealed class SiteLink
             _status.NoteFailure(fault);
         }
 
-        _requests.NoteFailure(failed);
+        _fetcher.NoteFailure(failed);
         _cursor.RestartEcho();
         _failuresInRow = Math.Min(_failuresInRow + 1, MaxRetryPauses);
         _isCaughtUp = false;
