@@ -232,36 +232,9 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
 
         var startedAt = api.Time.GetTimestamp();
         var credentials = EtcdAccess.ReadCredentials(http.Request, api.Options.Security);
-        if (!method.IsPublic)
+        if (await AdmitAsync(http, method, credentials) is { } rejection)
         {
-            http.AuthorizedAt = AccessMark.Of(api.Store.Applied);
-            // The caller is null if it is rejected, or if authentication is off.
-            (http.Caller, var rejection) = await _access.AuthenticateAsync(credentials);
-            // EnterAccount admits the call under the caller's rate limits, and returns the error if one is exceeded.
-            if (http.Caller is not null && http.EnterAccount(http.Caller, method.Kind) is { } limited)
-            {
-                return EtcdRejections.OfLimit(http, limited);
-            }
-
-            rejection ??= CheckRights(http.Caller, method);
-            if (rejection is not null)
-            {
-                await new EtcdAudit(http).RecordRejectionAsync(method, rejection);
-                return rejection;
-            }
-        }
-
-        // A call that may stay open, a stream or a wait for a lock, reserves memory. The result is an error, or null.
-        if (method.StaysOpen && OpenRequests.ReserveStream(http) is not null)
-        {
-            return EtcdStatus.TooManyRequests;
-        }
-
-        // Record that etcd's clients use this cluster. A restore then raises the revision, so that they never see it go
-        // back.
-        if (method.IndicatesUsage)
-        {
-            _usageMarker.Record();
+            return rejection;
         }
 
         var arrivedAtOnce = method.TryReceive(stream);
@@ -304,20 +277,10 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
                 return method.StaysOpen ? EtcdStatus.Stopped : EtcdStatus.TimedOut;
             }
 
-            // A unary call that is rejected as overloaded has changed nothing, so it may run again. If it lacked memory
-            // for its response, wait for that memory, which the next run inherits.
             budget = call.UsedBudget;
             var elapsed = api.Time.GetElapsedTime(startedAt);
             var waitLeft = Within(clientTimeout - elapsed, EtcdLimits.MaxMemoryWait - elapsed);
-            var isOverloaded = !method.IsStream && reply.Status == EtcdStatus.TooManyRequests;
-            var runsAgain =
-                isOverloaded
-                && (
-                    budget is { LacksMemory: true }
-                        ? await budget.TryWaitAsync(waitLeft, api.Time, http.Aborted)
-                        : DeservesAnotherRun(method, deadline, waitLeft)
-                );
-            if (!runsAgain)
+            if (!await MayRunAgainAsync(call, method, reply.Status, waitLeft))
             {
                 // AtMostOnce replaces a status after which etcd's client would repeat a write.
                 return reply with { Status = method.AtMostOnce(reply.Status) };
@@ -325,15 +288,67 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
         }
     }
 
-    /// <summary>
-    /// Whether to repeat an overloaded call that did not lack memory. A call on rows that was rejected late in its run
-    /// has waited in a queue, such as that of long reads. It may queue again if enough time is left. One that was
-    /// rejected early is not repeated, because that would be a busy loop.
-    /// </summary>
-    private bool DeservesAnotherRun(EtcdMethod method, Deadline lastRun, TimeSpan waitLeft)
+    /// <summary>Authenticates the caller, and checks its limits and rights. Returns the rejection, or null.</summary>
+    private async ValueTask<EtcdStatus?> AdmitAsync(Call http, EtcdMethod method, Credentials credentials)
     {
+        if (!method.IsPublic)
+        {
+            http.AuthorizedAt = AccessMark.Of(api.Store.Applied);
+            // The caller is null if it is rejected, or if authentication is off.
+            (http.Caller, var rejection) = await _access.AuthenticateAsync(credentials);
+            // EnterAccount admits the call under the caller's rate limits, and returns the error if one is exceeded.
+            if (http.Caller is not null && http.EnterAccount(http.Caller, method.Kind) is { } limited)
+            {
+                return EtcdRejections.OfLimit(http, limited);
+            }
+
+            rejection ??= CheckRights(http.Caller, method);
+            if (rejection is not null)
+            {
+                await new EtcdAudit(http).RecordRejectionAsync(method, rejection);
+                return rejection;
+            }
+        }
+
+        // A call that may stay open, a stream or a wait for a lock, reserves memory. The result is an error, or null.
+        if (method.StaysOpen && OpenRequests.ReserveStream(http) is not null)
+        {
+            return EtcdStatus.TooManyRequests;
+        }
+
+        // Record that etcd's clients use this cluster. A restore then raises the revision, so that they never see it go
+        // back.
+        if (method.IndicatesUsage)
+        {
+            _usageMarker.Record();
+        }
+
+        return null;
+    }
+
+    /// <summary>A unary call that is rejected as overloaded has changed nothing, so it may run again.</summary>
+    private async ValueTask<bool> MayRunAgainAsync(
+        EtcdCall call,
+        EtcdMethod method,
+        EtcdStatus status,
+        TimeSpan waitLeft
+    )
+    {
+        if (method.IsStream || status != EtcdStatus.TooManyRequests)
+        {
+            return false;
+        }
+
+        // If it lacked memory for its response, wait for that memory, which the next run inherits.
+        if (call.UsedBudget is { LacksMemory: true } budget)
+        {
+            return await budget.TryWaitAsync(waitLeft, api.Time, call.Http.Aborted);
+        }
+
+        // A call on rows that was rejected late in its run has waited in a queue, such as that of long reads. It may
+        // queue again if enough time is left. Repeating one that was rejected early would be a busy loop.
         var halfOfRun = api.Options.EtcdWait / 2;
-        return method.AccessesRows && waitLeft > halfOfRun && lastRun.Remaining < halfOfRun;
+        return method.AccessesRows && waitLeft > halfOfRun && call.Deadline.Remaining < halfOfRun;
     }
 
     /// <summary>The shorter of two times, and never less than zero.</summary>

@@ -105,35 +105,39 @@ internal sealed partial class Forwarder
                 _ = await call.Node.Gate.ConfirmAsync(applyWait.Token);
             }
 
-            CopyStatusAndHeaders(call, response);
-            call.RecordRelay(leader);
-            if (call.Remainder is { } remainder)
-            {
-                await PostBatch.WriteMergedResponseAsync(call, remainder, (int)response.StatusCode, bufferedBody!);
-                return Forwarded.Answered;
-            }
-
-            // The error of a write that is in doubt gets here only as a replay, which covers the first attempt.
-            if (call.MayBeApplied && !Write.IsInDoubt(call) && IsProblem(response) && bufferedBody is not null)
-            {
-                bufferedBody = IncludeEarlierEffects(call, bufferedBody);
-            }
-
-            call.ForwardedRejection = response.IsSuccessStatusCode ? [] : bufferedBody ?? [];
-            if (bufferedBody is not null)
-            {
-                call.Response.ContentLength = call.IsHead
-                    ? response.Content.Headers.ContentLength
-                    : bufferedBody.Length;
-                await call.Response.BodyWriter.WriteAsync(call.IsHead ? default : bufferedBody);
-            }
-            else
-            {
-                await StreamBodyAsync(call, response);
-            }
+            await RespondAsync(call, leader, response, bufferedBody);
         }
 
         return Forwarded.Answered;
+    }
+
+    /// <summary>Passes the leader's response on to the client.</summary>
+    /// <param name="body">The response's body; null if it has yet to be read.</param>
+    private static async ValueTask RespondAsync(Call call, Member leader, HttpResponseMessage response, byte[]? body)
+    {
+        CopyStatusAndHeaders(call, response);
+        call.RecordRelay(leader);
+        if (call.Remainder is { } remainder)
+        {
+            await PostBatch.WriteMergedResponseAsync(call, remainder, (int)response.StatusCode, body!);
+            return;
+        }
+
+        // The error of a write that is in doubt gets here only as a replay, which covers the first attempt.
+        if (call.MayBeApplied && !Write.IsInDoubt(call) && IsProblem(response) && body is not null)
+        {
+            body = IncludeEarlierEffects(call, body);
+        }
+
+        call.ForwardedRejection = response.IsSuccessStatusCode ? [] : body ?? [];
+        if (body is null)
+        {
+            await StreamBodyAsync(call, response);
+            return;
+        }
+
+        call.Response.ContentLength = call.IsHead ? response.Content.Headers.ContentLength : body.Length;
+        await call.Response.BodyWriter.WriteAsync(call.IsHead ? default : body);
     }
 
     /// <summary>The length of the address and the headers, each of which counts 32 more bytes in HTTP/2.</summary>
