@@ -50,25 +50,13 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     public ValidationError? Bind(TableDefinition definition, out BoundFilter bound)
     {
         bound = null!;
-        var steps = Column.Split('.');
-        var column = definition.IndexOf(Column) is >= 0 and var at ? definition.Columns[at] : null;
-        var type = column?.Type ?? ColumnKind.Any;
-        var isNullable = column?.Nullable ?? true;
-
-        // The path has the members to descend into. A name with dots, such as address.city, may be a column itself. If
-        // it is not, its first step must be a column that can hold an object. A free table has no columns, so there all
-        // steps form the path.
-        string[] path = definition.IsFree && steps.Length > 1 ? steps : [];
-        if (column is null && !definition.IsFree)
+        if (Locate(definition) is not var (column, path))
         {
-            column = definition.IndexOf(steps[0]) is >= 0 and var outer ? definition.Columns[outer] : null;
-            path = steps[1..];
-            if (column?.Type.Accepts(JsonValueKind.Object) != true)
-            {
-                return definition.UnknownColumn(Column);
-            }
+            return definition.UnknownColumn(Column);
         }
 
+        // A value inside an object may have any type.
+        var type = definition.TypeOf(Column);
         var date = Text is ['"', .. var quoted, '"'] ? quoted : Text;
         var isDate = type == ColumnKind.Time && date is [_, _, _, _, '-', _, _, '-', _, _];
         var complete = isDate ? this with { Text = $"{date}T00:00:00Z" } : this;
@@ -81,7 +69,7 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         // - In a column of any type, eq:5 finds 5 and "5".
         // - A string column that is not nullable has no null, so eq:null finds the word "null". This holds only for eq,
         //   because ne:null asks for every row that has a value.
-        var canOnlyBeText = type == ColumnKind.String && !isNullable && Comparison == Comparison.Equal;
+        var canOnlyBeText = type == ColumnKind.String && !column!.Nullable && Comparison == Comparison.Equal;
         var matchesText = operand[0] != '"' && (type == ColumnKind.Any || canOnlyBeText);
 
         // Release 0.4.0 takes dots as part of a name, null in a string column only as null, and a JSON string after a
@@ -97,6 +85,22 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         };
         return null;
     }
+
+    /// <summary>
+    /// Finds the column, and the path of fields inside it; null if there is no such column. A name with dots, such as
+    /// address.city, may be a column itself. If it is not, its first step must be a column that can hold an object. A
+    /// free table has no columns, so there all steps form the path.
+    /// </summary>
+    private (Column? Column, string[] Path)? Locate(TableDefinition definition) =>
+        Column.Split('.') switch
+        {
+            [_] when definition.IsFree => (null, []),
+            var steps when definition.IsFree => (null, steps),
+            _ when definition.Find(Column) is { } column => (column, []),
+            [var first, .. var rest]
+                when definition.Find(first) is { } outer && outer.Type.Accepts(JsonValueKind.Object) => (outer, rest),
+            _ => null,
+        };
 
     /// <summary>
     /// A cheap test of whether text may be JSON. Parsing plain text would throw an exception, which costs more than the

@@ -37,11 +37,9 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
     public static LogRequest? Read(ReadOnlySpan<string> words, out string? error)
     {
         error = null;
-        LogVerb? verb = null;
+        string? verb = null;
         string? folder = null;
-        var json = false;
-        var from = 1L;
-        var to = long.MaxValue;
+        var (json, from, to) = (false, 1L, long.MaxValue);
         for (var at = 0; at < words.Length; at++)
         {
             switch (words[at])
@@ -51,58 +49,40 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
                 case "--json":
                     json = true;
                     break;
-                case "--from" or "--to" when verb != LogVerb.Verify:
-                    if (
-                        at + 1 == words.Length
-                        || !long.TryParse(words[at + 1], NumberStyles.None, CultureInfo.InvariantCulture, out var index)
-                    )
+                case ("--from" or "--to") and var option when verb != "verify":
+                    if (IndexAt(words[++at..]) is not { } index)
                     {
-                        error = $"{words[at]} needs an index";
+                        error = $"{option} needs an index";
                         return null;
                     }
 
-                    if (words[at] == "--from")
-                    {
-                        from = index;
-                    }
-                    else
-                    {
-                        to = index;
-                    }
-
-                    at++;
+                    (from, to) = option == "--from" ? (index, to) : (from, index);
                     break;
-                case "dump" when verb is null:
-                    verb = LogVerb.Dump;
+                case "dump" or "verify" when verb is null:
+                    verb = words[at];
                     break;
-                case "verify" when verb is null:
-                    verb = LogVerb.Verify;
-                    break;
-                case var path when verb is not null && folder is null && path.Length > 0 && path[0] != '-':
-                    folder = path;
+                case [not '-', ..] when (verb, folder) is (not null, null):
+                    folder = words[at];
                     break;
                 case var other:
                     error = verb is null
                         ? $"'{other}' is neither dump nor verify"
-                        : $"'{other}' is not a valid argument of log {Word(verb.Value)}";
+                        : $"'{other}' is not a valid argument of log {verb}";
                     return null;
             }
         }
 
-        if (verb is null)
-        {
-            error = "log needs dump or verify";
-            return null;
-        }
-
         if (folder is null)
         {
-            error = $"log {Word(verb.Value)} needs a directory";
+            error = verb is null ? "log needs dump or verify" : $"log {verb} needs a directory";
             return null;
         }
 
-        return new LogRequest(verb.Value, folder, json, from, to);
+        return new LogRequest(Enum.Parse<LogVerb>(verb!, ignoreCase: true), folder, json, from, to);
     }
 
-    private static string Word(LogVerb verb) => verb == LogVerb.Dump ? "dump" : "verify";
+    private static long? IndexAt(ReadOnlySpan<string> words) =>
+        words is [var text, ..] && long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var index)
+            ? index
+            : null;
 }
