@@ -2,7 +2,6 @@ using Microsoft.Extensions.Primitives;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
-using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
 
