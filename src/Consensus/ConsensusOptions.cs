@@ -151,7 +151,7 @@ public sealed record ConsensusOptions
 
     /// <summary>
     /// The maximum number of entries that a leader has proposed and not applied yet. Proposals that arrive meanwhile
-    /// share the next entry. If the majority is far away (<see cref="Pacing.IsLong"/>), the proposer allows more.
+    /// share the next entry. Where commits take long, <see cref="Pacing.IsEntryDue"/> allows more.
     /// </summary>
     public int MaximumBatchesInFlight { get; init; } = 1;
 

@@ -3,29 +3,34 @@ using System.Diagnostics;
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
-/// Decides when a sender may send its next message to another node, while earlier ones await their responses. On a
-/// short link (a round trip below 10 ms), one message is in flight at a time, and the next one carries all that has
-/// gathered meanwhile. On a long link that wait would cost up to a round trip, so several are in flight.
+/// Decides when a sender may send its next message to another node, while earlier ones await their responses. Waiting
+/// saves CPU time, because the next message then carries all that has gathered, but it costs up to a round trip. So
+/// messages overlap as far as a round trip takes longer than the CPU time of a message.
 /// </summary>
 /// <remarks>
-/// For example, with a round trip of 80 ms, 32 messages leave at once. Further ones leave 5 ms apart, so that a burst
-/// does not use up the limit of 64 and leave later messages waiting for a whole round trip.
+/// For example, with a round trip of 0.3 ms, one message is in flight at a time. With 2 ms, four leave at once, and
+/// with 80 ms, 32. Further ones leave a gap, so that a burst does not use up the limit and leave later messages waiting
+/// for a whole round trip.
 /// </remarks>
 internal static class Pacing
 {
-    /// <summary>The maximum number of messages in flight on a long link.</summary>
+    /// <summary>The maximum number of messages in flight on any link.</summary>
     public const int MaxInFlight = 64;
 
-    /// <summary>This many messages may be in flight without a gap between them.</summary>
-    private const int Burst = MaxInFlight / 2;
+    /// <summary>At most this many messages may be in flight without a gap between them.</summary>
+    private const int MaxBurst = MaxInFlight / 2;
 
     /// <summary>Beyond the burst, the gap between two messages is the round trip divided by this.</summary>
     private const int GapsPerRoundTrip = 16;
 
+    /// <summary>About the CPU time that the nodes spend on one entry or message, however little it carries.</summary>
+    private static readonly TimeSpan _messageCost = TimeSpan.FromMicroseconds(500);
+
     private static readonly TimeSpan _minLongRoundTrip = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan _minGap = 2 * _messageCost;
     private static readonly TimeSpan _maxGap = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>Whether messages overlap on a link with this round trip.</summary>
+    /// <summary>Whether a round trip is so long that saving one is worth work that may be wasted.</summary>
     public static bool IsLong(TimeSpan roundTrip) => roundTrip >= _minLongRoundTrip;
 
     /// <summary>
@@ -34,14 +39,30 @@ internal static class Pacing
     /// </summary>
     public static TimeSpan? Delay(TimeSpan roundTrip, int inFlight, TimeSpan sinceLastSent)
     {
-        if (inFlight >= (IsLong(roundTrip) ? MaxInFlight : 1))
+        var depth = (int)Math.Clamp(DepthOf(roundTrip), 1, MaxInFlight);
+        if (inFlight >= Math.Min((2 * depth) - 1, MaxInFlight))
         {
             return null;
         }
 
-        var gap = Math.Min(roundTrip.Ticks / GapsPerRoundTrip, _maxGap.Ticks);
-        return TimeSpan.FromTicks(inFlight < Burst ? 0 : Math.Max(0, gap - sinceLastSent.Ticks));
+        var gap = Math.Clamp(roundTrip.Ticks / GapsPerRoundTrip, _minGap.Ticks, _maxGap.Ticks);
+        return TimeSpan.FromTicks(inFlight < Math.Min(depth, MaxBurst) ? 0 : Math.Max(0, gap - sinceLastSent.Ticks));
     }
+
+    /// <summary>
+    /// Whether a leader may append the waiting writes while earlier entries are in flight. While few are, each write
+    /// leaves at once. Beyond that, an entry must carry its share of all writes. That spreads the entries over the
+    /// round trip without a timer, and lets them grow with the load.
+    /// </summary>
+    /// <remarks>For example, 60 clients at a round trip of 3 ms get about 6 entries of 10 writes.</remarks>
+    public static bool IsEntryDue(TimeSpan roundTrip, int entriesInFlight, int writesInFlight, int writesWaiting)
+    {
+        var depth = DepthOf(roundTrip);
+        return entriesInFlight + 1 <= depth / 2 || writesWaiting * depth > writesInFlight + writesWaiting;
+    }
+
+    /// <summary>How many messages the nodes can handle during a round trip.</summary>
+    private static double DepthOf(TimeSpan roundTrip) => roundTrip / _messageCost;
 }
 
 /// <summary>Counts messages in flight, and applies <see cref="Pacing"/>. The sender's lock guards it.</summary>

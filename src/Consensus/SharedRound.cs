@@ -3,8 +3,8 @@ namespace RaftCluster.Node.Consensus;
 /// <summary>
 /// Shares one confirmation round among all callers that wait when it starts. A round gets the read index for
 /// linearizable reads, or null if no leader confirms one. A caller that arrives during a round waits for the next one,
-/// because the running round's responses may be older than its call. On a long link the next round does not wait for
-/// the end of the running one (<see cref="Pacing"/>).
+/// because the running round's responses may be older than its call. Where <see cref="Pacing"/> allows it, the next
+/// round does not wait for the end of the running one.
 /// </summary>
 internal sealed class SharedRound
 {

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 /// <summary>
 /// The queue through which a follower forwards writes to one leader. A batch is the transactions of one client request,
 /// and a frame is one message with several batches. Batches that arrive while a frame is in flight share the next one.
-/// If the leader is far away, <see cref="Pacing"/> lets several frames be in flight.
+/// If the leader is slow to reach, <see cref="Pacing"/> lets several frames be in flight.
 /// </summary>
 /// <param name="maxWaitingBytes">The maximum bytes that may wait; more are rejected as overloaded.</param>
 /// <param name="maxAge">

@@ -13,8 +13,8 @@ namespace RaftCluster.Node.Consensus.Writes;
 // SignalIfDrained wakes a hand-over of the leadership that waits until nothing is queued or in flight.
 internal sealed partial class Proposer
 {
-    /// <summary>The maximum number of entries in flight to a distant majority.</summary>
-    private const int MaxEntriesOnLongLink = 1024;
+    /// <summary>The maximum number of entries in flight, however far the majority is.</summary>
+    private const int MaxEntriesInFlight = 1024;
 
     /// <summary>
     /// Acquires an in-flight slot for a new entry. A caller that gets one becomes the only proposing thread
@@ -60,15 +60,15 @@ internal sealed partial class Proposer
     }
 
     /// <summary>
-    /// Whether another entry may be proposed beyond the usual limit of entries in flight. That is allowed if the
-    /// majority is far away, where waiting for a commit would cost a long round trip. Called under the lock.
+    /// Whether another entry may be proposed beyond the usual limit of entries in flight. That is allowed where
+    /// waiting for a commit would cost more than an entry does. Called under the lock.
     /// </summary>
     private bool MayOverlap()
     {
         if (
-            _inFlight >= MaxEntriesOnLongLink
+            _inFlight >= MaxEntriesInFlight
             || _bytesInFlight >= AppendWindow.MaxBytes
-            || !Pacing.IsLong(replicator.RoundTrip)
+            || !Pacing.IsEntryDue(replicator.RoundTrip, _inFlight, _proposalsInFlight, _waiting.Count)
             // The link is clogged by writes whose callers have given up. Keep new ones in the queue, from which their
             // callers can still withdraw them.
             || _abandoned.AreOverdue
@@ -154,6 +154,7 @@ internal sealed partial class Proposer
                 batch.WorstCost += proposal.WorstCost;
             }
 
+            _proposalsInFlight += batch.Proposals.Length;
             _bytesInFlight += batch.Bytes;
             _costInFlight += batch.WorstCost;
 

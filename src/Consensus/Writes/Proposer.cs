@@ -10,9 +10,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Writes;
 
 /// <summary>
-/// Batches the leader's transactions into log entries, and completes each caller when its entry is applied. All
-/// transactions that arrive while one entry is in flight share the next one. That gives throughput under load, and an
-/// idle cluster still proposes at once. If the majority is far away, the next entry does not wait for that commit.
+/// Batches the leader's transactions into log entries, and completes each caller when its entry is applied. An idle
+/// cluster proposes at once. Under load, the transactions that arrive while entries are in flight share the next one,
+/// which leaves when those are applied, or earlier if <see cref="Pacing.IsEntryDue"/> allows it.
 /// </summary>
 /// <param name="versions">Raises the cluster's state version when an entry's format needs that.</param>
 /// <param name="matches">How far each voter has the log on its disk.</param>
@@ -43,8 +43,9 @@ internal sealed partial class Proposer(
     // The writes in flight whose callers have given up. While they clog a slow link, large writes are rejected.
     private readonly AbandonedWrites _abandoned = new(options.ElectionTimeout, time);
 
-    // How many in-flight slots are taken, and the bytes and the worst-case cost of their batches.
+    // How many in-flight slots are taken, and the proposals, the bytes and the worst-case cost of their batches.
     private int _inFlight;
+    private int _proposalsInFlight;
     private long _bytesInFlight;
     private long _costInFlight;
 
@@ -466,6 +467,7 @@ internal sealed partial class Proposer(
             lock (_gate)
             {
                 _inFlight--;
+                _proposalsInFlight -= batch.Proposals.Length;
                 _bytesInFlight -= batch.Bytes;
                 _costInFlight -= batch.WorstCost;
                 _abandoned.OnEnded(batch);

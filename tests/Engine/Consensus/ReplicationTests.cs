@@ -6,6 +6,7 @@ using RaftCluster.Node.Consensus.Elections;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Consensus.Writes;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 using RaftCluster.Tests.StateMachine;
 
@@ -15,13 +16,16 @@ namespace RaftCluster.Tests.Consensus;
 public sealed class ReplicationTests
 {
     private static readonly TimeSpan _far = TimeSpan.FromMilliseconds(150);
+    private static readonly TimeSpan _nextZone = TimeSpan.FromMilliseconds(2);
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
-    public async Task Far_majority_gets_each_write_before_it_has_replied_to_any()
+    [Theory]
+    [InlineData(6)]
+    [InlineData(150)]
+    public async Task Far_majority_gets_each_write_before_it_has_replied_to_any(int roundTrip)
     {
-        await using var cluster = await LeadAsync(_far);
+        await using var cluster = await LeadAsync(TimeSpan.FromMilliseconds(roundTrip));
         var replies = HoldReplies(cluster);
         var before = cluster.LastIndex;
 
@@ -35,6 +39,56 @@ public sealed class ReplicationTests
         replies.SetResult();
         var indexes = (await writes).Select(write => Assert.IsType<Proposal.Done>(write).Index - before);
         Assert.Equal([1, 2, 3, 4, 5, 6, 7, 8, 9, 10], indexes);
+    }
+
+    [Fact]
+    public async Task Overlapping_entries_grow_with_the_load_and_keep_the_order()
+    {
+        await using var cluster = await LeadAsync(_nextZone);
+        var replies = HoldReplies(cluster);
+        var before = cluster.LastIndex;
+
+        var writes = Write(cluster, 64);
+
+        // The entries have 1, 1, 1, 2, 2, 3, 4, 5, 7, 9, 12 and 16 writes.
+        Assert.Equal((before + 12, 1), (cluster.LastIndex, cluster.Proposer.Waiting.Count));
+        replies.SetResult();
+        var revisions = (await writes).Select(write => Assert.IsType<Outcome.Written>(OutcomeOf(write)).Revision);
+        Assert.Equal(Enumerable.Range(0, 64).Select(at => revisions.First() + at), revisions);
+    }
+
+    [Fact]
+    public async Task Retry_that_overlaps_its_first_attempt_is_not_applied_again()
+    {
+        await using var cluster = await LeadAsync(_nextZone);
+        var replies = HoldReplies(cluster);
+        var key = new IdempotencyOptions("once", default, 60_000, 100);
+        var keyed = EntryCodec.EncodeInEnvelope(key, [], TestCluster.Put("a", "1"));
+
+        var first = cluster.Proposer.ProposeAsync(keyed, Durability.Quorum, Cancellation);
+        var retry = cluster.Proposer.ProposeAsync(keyed, Durability.Quorum, Cancellation);
+
+        Assert.Equal(cluster.Progress.Committed + 2, cluster.LastIndex);
+        replies.SetResult();
+        Assert.Equal(OutcomeOf(await first), Assert.IsType<Outcome.Replayed>(OutcomeOf(await retry)).First);
+    }
+
+    [Fact]
+    public async Task New_leader_decides_each_of_the_overlapping_entries()
+    {
+        await using var cluster = await LeadAsync(_nextZone);
+        _ = HoldReplies(cluster);
+        var before = cluster.LastIndex;
+        var writes = Write(cluster, 6);
+        Assert.Equal((before + 4, 1), (cluster.LastIndex, cluster.Proposer.Waiting.Count));
+
+        await cluster.HearOfNewLeaderAsync(after: before + 2, ScriptedCluster.Payload("other"), isCommitted: true);
+        await cluster.Progress.Applied.WaitAsync(before + 3, Cancellation);
+        cluster.Proposer.OnTermApplied(cluster.Raft.Term, lastSkipped: 0);
+
+        var results = await writes;
+        Assert.Equal([before + 1, before + 2], results[..2].Select(kept => Assert.IsType<Proposal.Done>(kept).Index));
+        Assert.All(results[2..], lost => Assert.IsType<Proposal.NotLeader>(lost));
     }
 
     [Fact]
@@ -70,8 +124,10 @@ public sealed class ReplicationTests
 
     [Theory]
     [InlineData(0, 1L << 40)]
+    [InlineData(0.4, 1L << 40)]
+    [InlineData(2, 100L << 20)]
     [InlineData(150, 100L << 20)]
-    public async Task Writes_share_an_entry_if_the_majority_is_near_or_the_disk_tight(int roundTrip, long free)
+    public async Task Writes_share_an_entry_if_the_majority_is_near_or_the_disk_tight(double roundTrip, long free)
     {
         await using var cluster = await LeadAsync(TimeSpan.FromMilliseconds(roundTrip));
         using var rows = new ModelStore();
@@ -242,6 +298,7 @@ public sealed class ReplicationTests
             batches: 1
         );
         await Write(cluster, 1);
+        await cluster.Proposer.DrainAsync();
         await Eventually.HoldsAsync(
             "all have the log",
             () => cluster.Core.Peers.Others.All(peer => peer.MatchIndex(cluster.LeaderTerm) == cluster.LastIndex)
@@ -265,6 +322,8 @@ public sealed class ReplicationTests
 
         return replies;
     }
+
+    private static Outcome OutcomeOf(Proposal write) => Assert.IsType<Proposal.Done>(write).Outcome;
 
     private static Task<Proposal[]> Write(ScriptedCluster cluster, int count) =>
         Task.WhenAll(

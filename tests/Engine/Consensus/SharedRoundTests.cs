@@ -31,14 +31,16 @@ public sealed class SharedRoundTests
         Assert.Equal(2, begun);
     }
 
-    [Fact]
-    public async Task On_a_long_link_no_caller_waits_for_the_end_of_an_earlier_round()
+    [Theory]
+    [InlineData(2)]
+    [InlineData(150)]
+    public async Task Between_zones_no_caller_waits_for_the_end_of_an_earlier_round(int roundTrip)
     {
         var earlier = new TaskCompletionSource<long?>();
         var begun = 0;
         var shared = new SharedRound(
             () => Interlocked.Increment(ref begun) <= 4 ? earlier.Task : Task.FromResult<long?>(20),
-            () => TimeSpan.FromMilliseconds(150)
+            () => TimeSpan.FromMilliseconds(roundTrip)
         );
 
         var callers = Enumerable.Range(0, 100).Select(_ => shared.JoinAsync(Cancellation)).ToArray();

@@ -15,6 +15,9 @@ internal enum Exercised
     LostLogOrRows,
     RestartInCatchUp,
     WriteAtLeader,
+
+    /// <summary>A leader appended an entry while an earlier one was not committed.</summary>
+    OverlappedEntry,
     ForwardedWrite,
     RejectedWrite,
     UnknownWrite,

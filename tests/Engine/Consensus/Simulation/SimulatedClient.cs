@@ -46,7 +46,7 @@ internal sealed class SimulatedClient(NodeCluster cluster, SimulatedProcess proc
             ReadOnlyMemory<byte>[] writes = [.. keys.Select(key => TestCluster.Put(key, value))];
             var isLocal = leader.Id == process.Self.Id;
             var results = isLocal
-                ? await Task.WhenAll(writes.Select(one => Node.ProposeAsync(one, Durability.Quorum, token).AsTask()))
+                ? await Task.WhenAll(writes.Select(one => ProposeAsync(one, token)))
                 : await ForwardAsync(leader, writes, isFirst: attempt == 1, deadline, token);
             foreach (var (key, result) in keys.Zip(results))
             {
@@ -71,6 +71,15 @@ internal sealed class SimulatedClient(NodeCluster cluster, SimulatedProcess proc
         }
 
         Array.ForEach(keys, key => cluster.Writes.Record(key, new Proposal.NotLeader(), $"at {process.Self.Id}"));
+    }
+
+    private Task<Proposal> ProposeAsync(ReadOnlyMemory<byte> write, CancellationToken token)
+    {
+        var before = process.Storage.Log.LastIndex;
+        var result = Node.ProposeAsync(write, Durability.Quorum, token).AsTask();
+        var overlaps = process.Storage.Log.LastIndex > before && Node.Core.Progress.Committed < before;
+        cluster.Coverage.Add(Exercised.OverlappedEntry, overlaps ? 1 : 0);
+        return result;
     }
 
     private static bool IsRejection(Proposal result) => result is not (Proposal.Done or Proposal.Unknown);
