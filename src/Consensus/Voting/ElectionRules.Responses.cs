@@ -90,13 +90,12 @@ internal sealed partial class ElectionRules
     private void GiveWay(string candidate, in NodeView view, TimeSpan now)
     {
         var hasOrdinaryPreVote = _poll is { Kind: PollKind.PreVote, IsBootstrap: false } && !IsCampaignRequested;
-        if (hasOrdinaryPreVote && _poll!.HasRejection)
+        var ranksBefore = view.Voters.Contains(candidate) && RankOf(candidate, view) < Rank(view);
+        if (hasOrdinaryPreVote && (_poll!.HasRejection || ranksBefore))
         {
+            // Two nodes that know different last leaders may each rank the other first. Without the random backoff of
+            // a lost poll, they would give way to each other again and again.
             OnPollLost(_poll, view, now);
-        }
-        else if (hasOrdinaryPreVote && view.Voters.Contains(candidate) && RankOf(candidate, view) < Rank(view))
-        {
-            _poll = null;
         }
     }
 }

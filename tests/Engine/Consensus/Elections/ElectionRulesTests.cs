@@ -209,6 +209,25 @@ public sealed class ElectionRulesTests
     }
 
     [Fact]
+    public void Chance_parts_two_nodes_that_give_way_to_each_other()
+    {
+        static TimeSpan AfterGivingWay(double chance)
+        {
+            var (rules, now) = (new ElectionRules("n3", default, _timeout, () => chance), _timeout * 2);
+            for (var round = 0; round < 3; round++)
+            {
+                var poll = Assert.IsType<Step.SendPoll>(rules.Next(_follower, now)).Poll;
+                Assert.Equal(VoteVerdict.Agree, rules.Respond("n2", poll.Request, _follower, now));
+                now += Assert.IsType<Step.Wait>(rules.Next(_follower, now)).For;
+            }
+
+            return now;
+        }
+
+        Assert.True(AfterGivingWay(chance: 0.9) - AfterGivingWay(chance: 0) > _timeout / 2);
+    }
+
+    [Fact]
     public void Chance_parts_two_nodes_that_lose_again_and_again()
     {
         TimeSpan PauseAfterFailures(double chance)
