@@ -2,7 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
-using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
@@ -52,7 +51,7 @@ internal static class WebJson
     {
         if (type.Kind is JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary)
         {
-            RejectLossyCollection(type.Type);
+            LossyCollections.Reject(type);
         }
 
         // Any constructor may have made the stored row, such as the primary one of a struct, which a read skips.
@@ -75,35 +74,35 @@ internal static class WebJson
             property.Set = ReadOnlyMembers.SetterOf(property, mayBeDerived, hasSetterCode);
         }
 
+        foreach (var property in type.Properties.Where(static one => one.Get is not null))
+        {
+            if (property is { CustomConverter: null } and ({ Set: not null } or { AssociatedParameter: not null }))
+            {
+                LossyCollections.RejectStack(property.PropertyType);
+            }
+
+            if (property.ShouldSerialize is not null)
+            {
+                WriteIfInitialized(type, property);
+            }
+        }
+
         if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })
         {
             type.OnSerializing += value => RejectDerived(type, value.GetType());
         }
     }
 
-    private static void RejectLossyCollection(Type type)
+    /// <summary>An omitted null would be read as the initializer, so it is written despite its attribute.</summary>
+    private static void WriteIfInitialized(JsonTypeInfo type, JsonPropertyInfo property)
     {
-        for (var each = type; each is not null; each = each.BaseType)
-        {
-            var isOfLibrary = each.Namespace?.StartsWith("System.", StringComparison.Ordinal) == true;
-            if (isOfLibrary && each.Name.Contains("Stack", StringComparison.Ordinal))
-            {
-                throw new NotSupportedException($"A {type.Name} is read in the reverse order. Use a list.");
-            }
+        var isWritten = property.ShouldSerialize!;
+        bool? isInitialized = null;
+        property.ShouldSerialize = (owner, value) =>
+            isWritten(owner, value) || (isInitialized ??= InitialValue() is { } initial && isWritten(owner, initial));
 
-            var own = each.GetProperties(BindingFlags.Instance | BindingFlags.Public | BindingFlags.DeclaredOnly)
-                .FirstOrDefault(static one =>
-                    one.SetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == true
-                    && !one.IsDefined(typeof(JsonIgnoreAttribute))
-                );
-            if (!isOfLibrary && own is not null)
-            {
-                throw new NotSupportedException(
-                    $"{type.Name} is a collection, so only its elements are stored, and not its property {own.Name}. "
-                        + "Keep the elements in a property of a plain class, or mark that property [JsonIgnore]."
-                );
-            }
-        }
+        object? InitialValue() =>
+            type.CreateObject is { } create ? property.Get!(create()) : property.AssociatedParameter?.DefaultValue;
     }
 
     private static void RejectDerived(JsonTypeInfo declared, Type actual)

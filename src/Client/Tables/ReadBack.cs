@@ -77,8 +77,8 @@ internal static class ReadBack
     internal static NotSupportedException Unreadable(Type type, string path) =>
         new(
             $"{type.Name}'s property {path} would not be read back from a row as it is. It needs a setter, which may be "
-                + "private, and no other setter may change it. Or mark it [JsonIgnore], and any field that has its "
-                + "data [JsonInclude]."
+                + "private. No other setter may change it, and no attribute may omit it if it has an initializer. Or "
+                + "mark it [JsonIgnore], and any field that has its data [JsonInclude]."
         );
 
     internal static bool IsOnlyWritten(JsonPropertyInfo? property) =>

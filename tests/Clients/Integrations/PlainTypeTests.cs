@@ -181,27 +181,47 @@ public sealed class PlainTypeTests : AccountTests
     public async Task Null_that_an_attribute_omits_is_never_read_as_the_initializer()
     {
         await StoreAsync("{}");
-        var (crates, content) = (Client.Table<Crate<OmitsNull>>("t"), new OmitsNull { Note = null });
+        var notes = Client.Table<OmitsNull>("t");
 
-        await Assert.ThrowsAsync<NotSupportedException>(() => crates.PutAsync("1", new(content), null, Cancellation));
-        await crates.PatchAsync("1", p => p.Set(x => x.Content, content), null, Cancellation);
+        await notes.PutAsync("1", new OmitsNull { Note = null }, null, Cancellation);
+        await notes.UpdateAsync("1", row => row! with { Count = 1 }, null, Cancellation);
 
-        Assert.Null((await crates.GetAsync("1", null, Cancellation)).Row!.Value.Content.Note);
+        Assert.Equal("{'note':null,'count':1}", await StoredAsync());
     }
 
     [Fact]
-    public void Collection_that_a_row_would_change_is_rejected_before_any_read()
+    public void Collection_that_a_row_would_change_is_rejected()
     {
-        AssertRejected<Stack<int>>("reverse order");
-        AssertRejected<System.Collections.Immutable.ImmutableStack<int>>("reverse order");
-        AssertRejected<PageOfNumbers>("not its property Total");
+        AssertRejected(new Stack<int>(), "reverse order");
+        AssertRejected(new List<System.Collections.Immutable.ImmutableStack<int>>(), "reverse order");
+        AssertRejected(new PageOfNumbers(7), "not its property Total");
+        AssertRejected<List<int>>(new PageOfNumbers(7), "not its property Total");
+        AssertRejected<IReadOnlyList<int>>(new PageOfNumbers(7), "not its property Total");
 
-        void AssertRejected<T>(string reason) =>
+        void AssertRejected<T>(T content, string reason) =>
             Assert.Contains(
                 reason,
-                Assert.Throws<NotSupportedException>(() => Client.Table<Crate<T>>("t")).Message,
+                Assert
+                    .Throws<NotSupportedException>(() => Client.Table<Crate<T>>("t").PutOperation("1", new(content)))
+                    .Message,
                 StringComparison.Ordinal
             );
+    }
+
+    [Fact]
+    public async Task Iterator_is_stored_as_its_elements()
+    {
+        await StoreAsync("{}");
+
+        await Client.Table<Crate<IEnumerable<int>>>("t").PutAsync("1", new(Twice(4)), null, Cancellation);
+
+        Assert.Equal("{'content':[4,4]}", await StoredAsync());
+
+        static IEnumerable<int> Twice(int number)
+        {
+            yield return number;
+            yield return number;
+        }
     }
 
     [Fact]
@@ -498,14 +518,20 @@ public sealed class PlainTypeTests : AccountTests
         }
     }
 
-    private sealed class PageOfNumbers : List<int>
+    private sealed class PageOfNumbers(int total) : List<int>
     {
-        public int Total { get; set; }
+        public PageOfNumbers()
+            : this(0) { }
+
+        public int Total { get; } = total;
     }
 
-    private sealed class OmitsNull
+    private sealed record OmitsNull
     {
         [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
         public string? Note { get; set; } = "none";
+
+        [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+        public int Count { get; set; }
     }
 }

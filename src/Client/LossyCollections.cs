@@ -1,0 +1,73 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using System.Runtime.CompilerServices;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftCluster.Client;
+
+/// <summary>Rejects the collections that a JSON array or object does not give back as they were.</summary>
+[RequiresUnreferencedCode(WebJson.UsesReflection)]
+internal static class LossyCollections
+{
+    private const BindingFlags Declared = BindingFlags.Instance | BindingFlags.Public | BindingFlags.DeclaredOnly;
+
+    /// <summary>Checks a declared collection now, and each class that takes its place when that is written.</summary>
+    internal static void Reject(JsonTypeInfo collection)
+    {
+        RejectStack(collection.ElementType!);
+        RejectOwnData(collection.Type);
+        collection.OnSerializing += static value => RejectOwnData(value.GetType());
+    }
+
+    internal static void RejectStack(Type type)
+    {
+        if (
+            WithBases(type)
+                .Any(static each =>
+                    each.Namespace?.StartsWith("System.Collections", StringComparison.Ordinal) == true
+                    && each.Name.Contains("Stack", StringComparison.Ordinal)
+                )
+        )
+        {
+            throw new NotSupportedException($"A {type.Name} is read in the reverse order. Use a list.");
+        }
+    }
+
+    private static void RejectOwnData(Type type)
+    {
+        if (!IsOfLibrary(type) && WithBases(type).SelectMany(DataOf).FirstOrDefault() is { } lost)
+        {
+            throw new NotSupportedException(
+                $"{type.Name} is a collection, so only its elements are stored, and not its property {lost.Name}. "
+                    + "Keep the elements in a property of a plain class, or mark that property [JsonIgnore]."
+            );
+        }
+    }
+
+    // The public fields of an iterator are the compiler's.
+    private static IEnumerable<System.Reflection.MemberInfo> DataOf(Type type) =>
+        IsOfLibrary(type) || type.IsDefined(typeof(CompilerGeneratedAttribute))
+            ? []
+            : type.GetProperties(Declared)
+                .Where(static one => one.Name is not ("Capacity" or "Count" or "IsReadOnly" or "Comparer"))
+                .Where(static one => one.GetIndexParameters() is [])
+                .Where(static one => one.CanWrite || one.GetMethod!.IsDefined(typeof(CompilerGeneratedAttribute)))
+                .Concat<System.Reflection.MemberInfo>(type.GetFields(Declared))
+                .Where(static one =>
+                    one.GetCustomAttribute<JsonIgnoreAttribute>() is not { Condition: JsonIgnoreCondition.Always }
+                );
+
+    private static bool IsOfLibrary(Type type) =>
+        type.IsArray
+        || type.Namespace is "System"
+        || type.Namespace?.StartsWith("System.", StringComparison.Ordinal) == true;
+
+    private static IEnumerable<Type> WithBases(Type type)
+    {
+        for (var each = type; each is not null; each = each.BaseType)
+        {
+            yield return each;
+        }
+    }
+}
