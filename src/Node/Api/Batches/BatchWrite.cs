@@ -194,51 +194,14 @@ internal static class BatchWrite
 
         using var deadline = request.StartDeadline();
         var decisions = Array.ConvertAll(items, static _ => _undecided);
-        var open = items;
-
-        // Try locally if this node leads, and otherwise forward. If the leader changes, repeat with the open items.
-        Result? result = null;
-        for (var tries = 0; result is null && open.Length > 0; tries++)
-        {
-            var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
-            if (leads)
-            {
-                result = await CheckAsync(request, open, deadline);
-                if (result is not null)
-                {
-                    break;
-                }
-
-                var decided = WriteThrottle.IsNeeded(request, body.Length)
-                    ? await DecideThrottledAsync(request, open, body.Length, deadline)
-                    : await DecideAsync(request, open, deadline);
-                open = Record(request, decisions, open, decided);
-            }
-
-            var isRemainder = open.Length < items.Length;
-            if (open.Length == 0 || (isRemainder && request.Options.IsForwarded))
-            {
-                if (open.Length > 0 && await ResumesLeadingAsync(request, deadline))
-                {
-                    continue;
-                }
-
-                break;
-            }
-
-            var forwarded = new ForwardedItems(open, isRemainder ? new BatchRemainder(items, decisions, open) : null);
-            result = await forwarded.SendAsync(request, body, deadline, tries, isRejectedHere: leads);
-            if (forwarded.Decisions is { } answered)
-            {
-                open = Record(request, decisions, open, answered);
-                result = null;
-            }
-        }
+        var batch = new ForwardedItems(items, decisions, body);
+        var result = await batch.RunAsync(request, deadline);
+        var open = batch.Open;
 
         // Once an item is decided, no error may stand for the whole batch.
         if (open.Length == items.Length || result is Result.AlreadyResponded)
         {
-            await request.RespondAsync(result!);
+            await request.RespondAsync(result);
             return;
         }
 
@@ -273,7 +236,7 @@ internal static class BatchWrite
     /// <summary>
     /// Proposes the items once the write throttle admits them. If it does not in time, all are rejected as overloaded.
     /// </summary>
-    private static ValueTask<Decision[]> DecideThrottledAsync(
+    public static ValueTask<Decision[]> DecideThrottledAsync(
         RequestContext request,
         BatchItem[] items,
         int bytes,
@@ -287,25 +250,12 @@ internal static class BatchWrite
             deadline
         );
 
-    private static async ValueTask<Result?> CheckAsync(RequestContext request, BatchItem[] items, Deadline deadline)
-    {
-        if (await LeaderChecks.RejectAsync(request, deadline) is { } rejected)
-        {
-            return rejected;
-        }
-
-        var inputs = Array.ConvertAll(items, static item => item.Input);
-        return await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline) is { } problem
-            ? new Result.Rejected(problem)
-            : null;
-    }
-
     /// <summary>
     /// Waits for the end of a leadership transfer that has interrupted a forwarded batch. The forwarding node can take
     /// over the remainder only once the term is over.
     /// </summary>
     /// <returns>Whether this node accepts writes again, in time.</returns>
-    private static async ValueTask<bool> ResumesLeadingAsync(RequestContext request, Deadline deadline)
+    public static async ValueTask<bool> ResumesLeadingAsync(RequestContext request, Deadline deadline)
     {
         var consensus = request.Node.Consensus;
         while (
@@ -331,7 +281,7 @@ internal static class BatchWrite
 
     /// <summary>Stores the decisions on the items that were tried.</summary>
     /// <returns>The items to try again. None may overtake an earlier item, or follow a later one.</returns>
-    private static BatchItem[] Record(RequestContext request, Decision[] all, BatchItem[] tried, Decision[] decisions)
+    public static BatchItem[] Record(RequestContext request, Decision[] all, BatchItem[] tried, Decision[] decisions)
     {
         List<BatchItem> open = [];
         var isInDoubt = false;

@@ -3,37 +3,59 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// One attempt to forward the items of a batch. If a failed leader has committed only the first items, the
-/// <paramref name="remainder"/> is forwarded as a batch of its own.
+/// The items of a batch on their way to the log. If a failed leader has committed only the first items, the remainder
+/// is forwarded as a batch of its own.
 /// </summary>
-internal sealed class ForwardedItems(BatchItem[] items, BatchRemainder? remainder) : ForwardedProposal
+internal sealed class ForwardedItems(BatchItem[] items, Decision[] all, byte[] body) : RoutedWrite
 {
     private Proposal[]? _responses;
 
-    public override (int First, int Count) Parts => (0, items.Length);
+    public override (int First, int Count) Parts => (0, Open.Length);
 
-    /// <summary>The decision on each item; null if <see cref="SendAsync"/> has a result for all, or none.</summary>
-    public Decision[]? Decisions { get; private set; }
+    /// <summary>The items that are yet to be decided.</summary>
+    public BatchItem[] Open { get; private set; } = [.. items];
 
-    /// <inheritdoc cref="Forwarding.TryWriteAsync"/>
-    public async ValueTask<Result?> SendAsync(
-        RequestContext request,
-        byte[] body,
-        Deadline deadline,
-        int tries,
-        bool isRejectedHere
-    )
+    protected override async ValueTask<Result?> ProposeAsync(RequestContext request, Deadline deadline)
     {
-        request.Remainder = remainder;
-        body = remainder?.ToBody() ?? body;
-        var result = await Forwarding.TryWriteAsync(request, body, deadline, tries, isRejectedHere, this);
-        if (remainder is not null && result is Result.Rejected { Problem: { Outcome: ProblemOutcome.Unknown } lost })
+        var inputs = Array.ConvertAll(Open, static item => item.Input);
+        if (await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline) is { } problem)
         {
-            _responses = [.. items.Select(_ => new Proposal.Unknown(lost.Detail))];
+            return new Result.Rejected(problem);
         }
 
-        Decisions = _responses is null ? null : Decide(request, _responses);
-        return result;
+        var decided = WriteThrottle.IsNeeded(request, body.Length)
+            ? await BatchWrite.DecideThrottledAsync(request, Open, body.Length, deadline)
+            : await BatchWrite.DecideAsync(request, Open, deadline);
+        return Record(request, decided);
+    }
+
+    protected override async ValueTask<Result?> ForwardAsync(
+        RequestContext request,
+        Deadline deadline,
+        int tries,
+        bool led
+    )
+    {
+        var remainder = Open.Length < items.Length ? new BatchRemainder(items, all, Open) : null;
+        if (remainder is not null && request.Options.IsForwarded)
+        {
+            return await BatchWrite.ResumesLeadingAsync(request, deadline) ? null : remainder.ToResult(request);
+        }
+
+        (request.Remainder, _responses) = (remainder, null);
+        var result = await Forwarding.TryWriteAsync(request, remainder?.ToBody() ?? body, deadline, tries, led, this);
+        if (remainder is not null && result is Result.Rejected { Problem: { Outcome: ProblemOutcome.Unknown } lost })
+        {
+            _responses = [.. Open.Select(_ => new Proposal.Unknown(lost.Detail))];
+        }
+
+        return _responses is null ? result : Record(request, Decide(request, _responses));
+    }
+
+    private Result.Batched? Record(RequestContext request, Decision[] decided)
+    {
+        Open = BatchWrite.Record(request, all, Open, decided);
+        return Open.Length > 0 ? null : new BatchRemainder(items, all, Open).ToResult(request);
     }
 
     protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request)
@@ -43,17 +65,17 @@ internal sealed class ForwardedItems(BatchItem[] items, BatchRemainder? remainde
             return null;
         }
 
-        var transactions = new List<ReadOnlyMemory<byte>>(items.Length);
-        for (var at = 0; at < items.Length; at++)
+        var transactions = new List<ReadOnlyMemory<byte>>(Open.Length);
+        for (var at = 0; at < Open.Length; at++)
         {
             // An item that depends on the leader's rows has no transaction here. Null then forwards the request.
-            var transaction = items[at].PrepareOnFollower(request);
+            var transaction = Open[at].PrepareOnFollower(request);
             if (transaction.IsEmpty)
             {
                 return null;
             }
 
-            transactions.Add(Proposals.Envelop(BatchWrite.KeyOf(request, items[at]), request.Options, transaction));
+            transactions.Add(Proposals.Envelop(BatchWrite.KeyOf(request, Open[at]), request.Options, transaction));
         }
 
         return transactions;
@@ -63,12 +85,12 @@ internal sealed class ForwardedItems(BatchItem[] items, BatchRemainder? remainde
 
     private Decision[] Decide(RequestContext request, Proposal[] responses)
     {
-        var decisions = new Decision[items.Length];
-        for (var at = 0; at < items.Length; at++)
+        var decisions = new Decision[Open.Length];
+        for (var at = 0; at < Open.Length; at++)
         {
             // An invalid item is missing from the log too, and its error was in the lost response.
-            var mayBeInvalid = responses[at] is Proposal.NotLeader && items[at].Key is null;
-            var rejection = mayBeInvalid ? items[at].Prepare(request).Rejection : null;
+            var mayBeInvalid = responses[at] is Proposal.NotLeader && Open[at].Key is null;
+            var rejection = mayBeInvalid ? Open[at].Prepare(request).Rejection : null;
             var response = responses[at].IsTableChanged() ? new Proposal.NotLeader() : responses[at];
             decisions[at] = new Decision(rejection is null ? response : null, rejection);
         }

@@ -25,53 +25,10 @@ internal static class ProposalPath
         Func<RequestContext, Proposal?, Result?, T> conclude
     )
     {
-        var change = new EncodedChange(transaction, removesMany);
         await WriteWorkLimits.ChargeAsync(request, transaction, deadline);
-        for (var tries = 0; ; tries++)
-        {
-            var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
-            if (leads)
-            {
-                if (await LeaderChecks.RejectAsync(request, deadline) is { } rejected)
-                {
-                    return conclude(request, null, rejected);
-                }
-
-                var (proposal, rejection) = await Proposals.DecideAsync(request, change, key: null, deadline);
-                if (proposal is not Proposal.NotLeader)
-                {
-                    return conclude(request, proposal, rejection is null ? null : new Result.Rejected(rejection));
-                }
-            }
-            // The leader may get only the transaction, and then does not examine it. That can be a long scan, so a
-            // retry does not repeat it.
-            else if (
-                tries == 0
-                && await Proposals.ExamineAsync(request, change, deadline) is { CapacityProblem: { } tooLarge }
-            )
-            {
-                return conclude(request, null, new Result.Rejected(tooLarge));
-            }
-
-            // The leader must examine a removal of many rows and a write under a quota, so it gets the request itself.
-            var needsLeader = removesMany || StoredBytes.AppliesTo(request);
-            var forwarded = new ForwardedTransaction(change, transactions: needsLeader ? null : [transaction]);
-
-            // This node does not lead, or it led a moment ago and has rejected the proposal (isRejectedHere). A result
-            // of null means that it should try again.
-            var result = await Forwarding.TryWriteAsync(
-                request,
-                body: default,
-                deadline,
-                tries,
-                isRejectedHere: leads,
-                forwarded
-            );
-            if (result is not null)
-            {
-                return conclude(request, forwarded.Response, result);
-            }
-        }
+        var write = new EncodedWrite(new EncodedChange(transaction, removesMany), transaction);
+        var result = await write.RunAsync(request, deadline);
+        return conclude(request, write.Response, result);
     }
 
     private sealed class EncodedChange(ReadOnlyMemory<byte> transaction, bool removesMany) : Change
@@ -88,10 +45,10 @@ internal static class ProposalPath
         public override Plan Prepare(RequestContext request) => Plan.Propose(transaction);
     }
 
-    /// <summary>Forwards a transaction to the leader without its request, and stores the leader's response.</summary>
-    private sealed class ForwardedTransaction(EncodedChange change, ReadOnlyMemory<byte>[]? transactions)
-        : ForwardedProposal
+    private sealed class EncodedWrite(EncodedChange change, ReadOnlyMemory<byte> transaction) : RoutedWrite
     {
+        private static readonly Result _proposed = new Result.AlreadyResponded();
+
         public Proposal? Response { get; private set; }
 
         public override (int First, int Count) Parts => (change.Part!.Value, 1);
@@ -101,7 +58,35 @@ internal static class ProposalPath
 
         protected override bool MakesSessionToken => false;
 
-        protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) => transactions;
+        protected override async ValueTask<Result?> ProposeAsync(RequestContext request, Deadline deadline)
+        {
+            var (proposal, rejection) = await Proposals.DecideAsync(request, change, key: null, deadline);
+            if (proposal is Proposal.NotLeader)
+            {
+                return null;
+            }
+
+            Response = proposal;
+            return rejection is null ? _proposed : new Result.Rejected(rejection);
+        }
+
+        // The leader may get only the transaction, and then does not examine it. That can be a long scan, so a retry
+        // does not repeat it.
+        protected override async ValueTask<Result?> ForwardAsync(
+            RequestContext request,
+            Deadline deadline,
+            int tries,
+            bool led
+        ) =>
+            !led
+            && tries == 0
+            && await Proposals.ExamineAsync(request, change, deadline) is { CapacityProblem: { } tooLarge }
+                ? new Result.Rejected(tooLarge)
+                : await Forwarding.TryWriteAsync(request, body: default, deadline, tries, led, this);
+
+        // The leader must examine a removal of many rows and a write under a quota, so it gets the request itself.
+        protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) =>
+            change.RemovesMany || StoredBytes.AppliesTo(request) ? null : new[] { transaction };
 
         protected override void Conclude(RequestContext request, Proposal[] responses) => Response = responses[0];
     }

@@ -18,79 +18,54 @@ internal static class WritePath
     private static async ValueTask ServeAsync(RequestContext request, Write write, ReadOnlyMemory<byte> body)
     {
         using var deadline = request.StartDeadline();
-        for (var tries = 0; ; tries++)
+        // After Retry, the caller runs the write again.
+        if (await new SingleWrite(write, body).RunAsync(request, deadline) is not Result.Retry and var result)
         {
-            var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
-            if (leads)
-            {
-                if (await LeaderChecks.RejectAsync(request, deadline) is { } rejected)
-                {
-                    await request.RespondAsync(rejected);
-                    return;
-                }
-
-                var decision = request.Variant is null
-                    ? await write.DecideAsync(request, RequestVariants.OutcomeKeyOf(request, body.Span), deadline)
-                    : await RequestVariants.DecideAsync(request, write, body, deadline);
-                // Some stored outcomes say nothing about the present, such as a failed attempt to acquire a lock. A
-                // retry that got one runs again without its idempotency key.
-                if (write.IgnoresReplay(decision))
-                {
-                    decision = await Proposals.DecideAsync(request, write, key: null, deadline);
-                }
-
-                if (decision.Proposal is not Proposal.NotLeader)
-                {
-                    await FinishAsync(request, write.ResultOf(request, decision));
-                    return;
-                }
-            }
-
-            // This node does not lead, or no longer. A null result means that the write is to be tried again.
-            var forwarded = new ForwardedWrite(write, body);
-            var result = await Forwarding.TryWriteAsync(
-                request,
-                body,
-                deadline,
-                tries,
-                isRejectedHere: leads,
-                forwarded
-            );
-            if (result is not null && forwarded.Response is not Result.Retry)
-            {
-                await request.RespondAsync(forwarded.Response ?? result);
-                return;
-            }
+            await request.RespondAsync(result);
         }
     }
 
-    /// <summary>
-    /// Responds with a final result, or waits for a pending one. For <see cref="Result.Retry"/> it sends nothing,
-    /// because the caller of <see cref="RunAsync"/> then runs the write again.
-    /// </summary>
-    private static ValueTask FinishAsync(RequestContext request, Result result) =>
-        result switch
-        {
-            Result.Pending pending => AwaitAsync(request, pending),
-            Result.Retry => default,
-            _ => request.RespondAsync(result),
-        };
-
-    private static async ValueTask AwaitAsync(RequestContext request, Result.Pending pending) =>
-        await FinishAsync(request, await pending.Final);
-
-    /// <summary>
-    /// Forwards only a write's encoded transaction to the leader, instead of the whole request. This node then builds
-    /// the response from the outcome.
-    /// </summary>
-    private sealed class ForwardedWrite(Write write, ReadOnlyMemory<byte> body) : ForwardedProposal
+    private sealed class SingleWrite(Write write, ReadOnlyMemory<byte> body) : RoutedWrite
     {
-        /// <summary>The response, if this node has built it.</summary>
-        public Result? Response { get; private set; }
+        // The response, if this node has built it from the leader's outcome.
+        private Result? _response;
 
         public override bool IsSingleWrite => true;
 
         public override (int First, int Count) Parts => write.Part is { } part ? (part, 1) : default;
+
+        protected override async ValueTask<Result?> ProposeAsync(RequestContext request, Deadline deadline)
+        {
+            var decision = request.Variant is null
+                ? await write.DecideAsync(request, RequestVariants.OutcomeKeyOf(request, body.Span), deadline)
+                : await RequestVariants.DecideAsync(request, write, body, deadline);
+            // Some stored outcomes say nothing about the present, such as a failed attempt to acquire a lock. A
+            // retry that got one runs again without its idempotency key.
+            if (write.IgnoresReplay(decision))
+            {
+                decision = await Proposals.DecideAsync(request, write, key: null, deadline);
+            }
+
+            var result = decision.Proposal is Proposal.NotLeader ? null : write.ResultOf(request, decision);
+            while (result is Result.Pending pending)
+            {
+                result = await pending.Final;
+            }
+
+            return result;
+        }
+
+        protected override async ValueTask<Result?> ForwardAsync(
+            RequestContext request,
+            Deadline deadline,
+            int tries,
+            bool led
+        )
+        {
+            _response = null;
+            var result = await Forwarding.TryWriteAsync(request, body, deadline, tries, led, this);
+            return _response is Result.Retry ? null : _response ?? result;
+        }
 
         /// <summary>
         /// The transaction with its idempotency key; null if the leader needs the whole request. It does if only it can
@@ -113,6 +88,6 @@ internal static class WritePath
         ) => responses[0] is Proposal.Done done ? write.CanConcludeAsync(request, done.Outcome, deadline) : new(true);
 
         protected override void Conclude(RequestContext request, Proposal[] responses) =>
-            Response = write.ResultOf(request, new Decision(responses[0], Rejection: null));
+            _response = write.ResultOf(request, new Decision(responses[0], Rejection: null));
     }
 }
