@@ -16,7 +16,7 @@ internal sealed partial class EntryApplication
     private void Commit(
         ref AppliedPosition position,
         Overlay overlay,
-        BulkRemoval? cleared = null,
+        RangeDelete? cleared = null,
         bool isStamped = false
     )
     {
@@ -46,9 +46,9 @@ internal sealed partial class EntryApplication
         var written = 0;
         foreach (var range in overlay.Cleared)
         {
-            WriteRows(position, overlay.Touched[written..range.RowsBefore], ref hasRevision);
+            WriteRows(position, overlay.Touched[written..range.TouchedBefore], ref hasRevision);
             WriteRemoval(position, range, ref hasRevision);
-            written = range.RowsBefore;
+            written = range.TouchedBefore;
         }
 
         WriteRows(position, overlay.Touched[written..], ref hasRevision);
@@ -80,7 +80,7 @@ internal sealed partial class EntryApplication
         in AppliedPosition position,
         Overlay overlay,
         bool isStamped,
-        ref BulkRemoval? cleared
+        ref RangeDelete? cleared
     )
     {
         // Mark the shared rows that the end of a lease has removed as expired, so that other sites can tell this from a
@@ -121,7 +121,7 @@ internal sealed partial class EntryApplication
         }
     }
 
-    private void WriteRemoval(in AppliedPosition position, in BulkRemoval removed, ref bool hasRevision)
+    private void WriteRemoval(in AppliedPosition position, in RangeDelete removed, ref bool hasRevision)
     {
         BeginRevisionOnce(position, ref hasRevision);
         _rows.RemoveAll(removed.Table, removed.Range, removed.Size, position.Revision + 1);

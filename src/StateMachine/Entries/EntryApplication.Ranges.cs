@@ -62,7 +62,7 @@ internal sealed partial class EntryApplication
 
         // If the operations above dropped the table, the versions that lost its conflicts go with it.
         DropLostVersions(overlay, clearing.Table);
-        Commit(ref position, overlay, size.Rows > 0 ? new BulkRemoval(table, range, size) : null);
+        Commit(ref position, overlay, size.Rows > 0 ? new RangeDelete(table, range, size) : null);
         if (_entryFormat >= EntryFormats.OfEmptiedIndexes && size.Rows > 0)
         {
             AbandonEntriesIfEmpty(table);
@@ -91,7 +91,7 @@ internal sealed partial class EntryApplication
             var table = Encoding.UTF8.GetBytes(name);
             if (_rows.SizeOf(table) is { Rows: > 0 } size)
             {
-                Commit(ref position, new Overlay(_rows, position), new BulkRemoval(table, KeyRange.All, size));
+                Commit(ref position, new Overlay(_rows, position), new RangeDelete(table, KeyRange.All, size));
             }
         }
     }

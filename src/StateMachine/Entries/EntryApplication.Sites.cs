@@ -183,7 +183,7 @@ internal sealed partial class EntryApplication
     /// The table's version records, which must be removed because they would mislead if the table is shared again; null
     /// if there are none.
     /// </returns>
-    private BulkRemoval? EndSharing(in AppliedPosition position, Overlay overlay)
+    private RangeDelete? EndSharing(in AppliedPosition position, Overlay overlay)
     {
         var definition = overlay.Changes.FirstOrDefault(static row => row.Id.Table.AsSpan().SequenceEqual("$tables"u8));
         if (definition is null)
@@ -206,7 +206,7 @@ internal sealed partial class EntryApplication
         var keys = KeyRange.Prefix(SharedRows.RecordKeyOf(table, []));
         ResolveOpenConflicts(overlay, table, keys);
         var size = _rows.SizeOf(SystemTables.Versions, keys, known: default, position.Revision);
-        return size.Rows > 0 ? new BulkRemoval(Encoding.UTF8.GetBytes(SystemTables.Versions), keys, size) : null;
+        return size.Rows > 0 ? new RangeDelete(Encoding.UTF8.GetBytes(SystemTables.Versions), keys, size) : null;
     }
 
     /// <summary>Keeps the newest version of each row that has several, and stores the others as lost.</summary>

@@ -5,9 +5,12 @@ using RaftCluster.Shared;
 namespace RaftCluster.StateMachine.Json;
 
 /// <summary>
-/// A set of kinds of stored values, as far as the types of columns tell them apart. A former column of the same name
-/// may have left any kind in a row, and reads hide those that the present column can't hold.
+/// A set of JSON types. Strings are split into timestamps and others, because a <c>time</c> column accepts only those.
 /// </summary>
+/// <remarks>
+/// It says which stored values a column shows. If a <c>string</c> column is dropped and added again as a
+/// <c>number</c>, the rows still have the strings, and reads hide them.
+/// </remarks>
 [Flags]
 public enum ValueKinds : byte
 {
@@ -24,17 +27,17 @@ public enum ValueKinds : byte
 
 internal static class ValueKindSets
 {
-    public static bool Includes(this ValueKinds kinds, JsonElement value) =>
-        kinds.HasFlag(
-            value.ValueKind switch
-            {
-                JsonValueKind.True or JsonValueKind.False => ValueKinds.Booleans,
-                JsonValueKind.Number => ValueKinds.Numbers,
-                JsonValueKind.String when StoredTime.Matches(JsonMarshal.GetRawUtf8Value(value)) => ValueKinds.Times,
-                JsonValueKind.String => ValueKinds.OtherStrings,
-                JsonValueKind.Object => ValueKinds.Objects,
-                JsonValueKind.Array => ValueKinds.Arrays,
-                _ => ValueKinds.Nulls,
-            }
-        );
+    public static bool Includes(this ValueKinds kinds, JsonElement value) => kinds.HasFlag(KindOf(value));
+
+    private static ValueKinds KindOf(JsonElement value) =>
+        value.ValueKind switch
+        {
+            JsonValueKind.True or JsonValueKind.False => ValueKinds.Booleans,
+            JsonValueKind.Number => ValueKinds.Numbers,
+            JsonValueKind.String when StoredTime.Matches(JsonMarshal.GetRawUtf8Value(value)) => ValueKinds.Times,
+            JsonValueKind.String => ValueKinds.OtherStrings,
+            JsonValueKind.Object => ValueKinds.Objects,
+            JsonValueKind.Array => ValueKinds.Arrays,
+            _ => ValueKinds.Nulls,
+        };
 }

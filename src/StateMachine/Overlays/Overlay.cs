@@ -18,7 +18,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     // which they were first touched. Each has its metadata from before and from now.
     private readonly Dictionary<string, OverlayTable> _tables = new(StringComparer.Ordinal);
     private readonly List<OverlayRow> _touched = [];
-    private List<BulkRemoval>? _cleared;
+    private List<RangeDelete>? _cleared;
 
     /// <summary>The revision that this transaction gets if it changes something.</summary>
     public long Revision => position.Revision + 1;
@@ -46,7 +46,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     public ReadOnlySpan<OverlayRow> Touched => CollectionsMarshal.AsSpan(_touched);
 
     /// <summary>The ranges that <see cref="Clear"/> has removed, in order.</summary>
-    public ReadOnlySpan<BulkRemoval> Cleared => CollectionsMarshal.AsSpan(_cleared);
+    public ReadOnlySpan<RangeDelete> Cleared => CollectionsMarshal.AsSpan(_cleared);
 
     /// <summary>The buffered changes to the leases' lists of rows.</summary>
     public LeaseLists Lists { get; } = new(rows);
@@ -259,7 +259,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         {
             DetachAll(touched.Name, range, size);
             (touched.Cleared ??= []).Add(range);
-            (_cleared ??= []).Add(new BulkRemoval(touched.Name, range, size, _touched.Count));
+            (_cleared ??= []).Add(new RangeDelete(touched.Name, range, size, _touched.Count));
         }
 
         return size.Rows;

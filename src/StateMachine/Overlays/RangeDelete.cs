@@ -1,5 +1,10 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>A range of rows that is removed at once.</summary>
-/// <param name="RowsBefore">How many rows the transaction had touched by then, which orders its changes.</param>
-internal readonly record struct BulkRemoval(byte[] Table, KeyRange Range, TableSize Size, int RowsBefore = 0);
+/// <summary>
+/// A delete of all rows in a range of keys. It is stored as one record and gives one event, however many rows it has.
+/// </summary>
+/// <param name="Size">The rows and bytes that it deletes.</param>
+/// <param name="TouchedBefore">
+/// Its place among the transaction's changes: it is written after this many rows of <see cref="Overlay.Touched"/>.
+/// </param>
+internal readonly record struct RangeDelete(byte[] Table, KeyRange Range, TableSize Size, int TouchedBefore = 0);
