@@ -1,6 +1,8 @@
 using System.Net.WebSockets;
 using System.Text;
+using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Core.Leases;
+using RaftCluster.Tests.Consensus.Log;
 using RaftCluster.Tests.Node.Features.Documents;
 using RaftCluster.Tests.Node.Platform.Budgets;
 using RaftCluster.Tests.Node.Platform.Security;
@@ -18,6 +20,7 @@ public sealed partial class EveryTaskTests
         await EditDocumentAsync(node);
         await WatchBySocketAsync(node);
         await GiveUpLocksAsync(node);
+        await GiveUpAuditLinesAsync();
 
         await node.DoAsync("PUT /v1/tables/long {'leaderless':{}}");
         var row = $"PUT /v1/tables/long/rows/a {{'v':'{new string('v', 1_000_000)}'}}";
@@ -114,5 +117,26 @@ public sealed partial class EveryTaskTests
         }
 
         Assert.Equal(404, (await node.SendAsync($"GET /v1/leases/{lease}")).Status);
+    }
+
+    /// <summary>A line whose caller has stopped waiting for the disk is written in the background.</summary>
+    private async Task GiveUpAuditLinesAsync()
+    {
+        using var folder = new TemporaryFolder();
+        using var audit = new AuditLog(folder.Sub("audit"), 1 << 20, "n1", new ExpiredTimers());
+        var action = AuditAction.OfNode("test", static _ => { });
+        await Eventually.HoldsAsync(
+            "two lines are given up",
+            async () =>
+                await Record.ExceptionAsync(async () => await audit.RecordUnlessStalledAsync(action)) is IOException
+                && _faults.RunAgain.ContainsKey("audit log")
+        );
+        await audit.RecordAsync(action);
+    }
+
+    private sealed class ExpiredTimers : TimeProvider
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            base.CreateTimer(callback, state, TimeSpan.Zero, period);
     }
 }

@@ -119,12 +119,13 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         });
         try
         {
-            await ending.WaitAsync(_stopTimeout);
+            await BackgroundTasks
+                .WatchAsync("end of the scheduled backups", OnFailure.Log, ending)
+                .WaitAsync(_stopTimeout);
         }
         catch (TimeoutException)
         {
             // A call to a hung disk can't be cancelled.
-            BackgroundTasks.Forget("end of the scheduled backups", OnFailure.Log, ending);
             LogAbandoned(_log, _archive.Location);
         }
     }
