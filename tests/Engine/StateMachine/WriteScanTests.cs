@@ -58,7 +58,7 @@ public sealed class WriteScanTests : IDisposable
             _store.Do([.. gone, Put("other")]);
         }
 
-        var rows = _store.Keys(KeyRange.All).Count() - 1;
+        var rows = _store.Keys(KeyRange.All).Length - 1;
         var outcome = _store.Do(new Operation.EndLeases([lease], 0));
 
         Assert.InRange(mostSkipped, 0, 200);

@@ -123,7 +123,7 @@ public sealed partial class EveryTaskTests
     private async Task GiveUpAuditLinesAsync()
     {
         using var folder = new TemporaryFolder();
-        using var audit = new AuditLog(folder.Sub("audit"), 1 << 20, "n1", new ExpiredTimers());
+        using var audit = new AuditLog(Path.Combine(folder.Path, "audit"), 1 << 20, "n1", new ExpiredTimers());
         var action = AuditAction.OfNode("test", static _ => { });
         await Eventually.HoldsAsync(
             "two lines are given up",
