@@ -144,7 +144,10 @@ public abstract record MembershipResponse
         public string? Warning { get; init; }
     }
 
-    /// <summary>Nothing was done: this node does not lead, or leads no more since it had to hand over first.</summary>
+    /// <summary>
+    /// Nothing was done: this node does not lead, had to hand over first, or was cancelled before it had confirmed its
+    /// leadership and proposed the change.
+    /// </summary>
     public sealed record NotLeader : MembershipResponse;
 
     /// <summary>Rejected: nothing was done.</summary>

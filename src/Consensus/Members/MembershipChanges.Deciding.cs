@@ -3,17 +3,42 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <content>Gets current facts about the members, and has the rules decide on them.</content>
 internal sealed partial class MembershipChanges
 {
+    /// <summary>What may still turn a rejection into an acceptance.</summary>
+    private enum WaitFor
+    {
+        /// <summary>The decision is final.</summary>
+        Nothing,
+
+        /// <summary>
+        /// The change is safe only with members that have not responded since it was requested. One that was stopped or
+        /// partitioned a moment earlier still looks healthy.
+        /// </summary>
+        FreshResponses,
+
+        /// <summary>
+        /// A member's state forbids the change, but may be outdated: a new leader has not heard from all members yet,
+        /// and a member may have just caught up or restarted.
+        /// </summary>
+        NextHeartbeat,
+    }
+
+    /// <summary>Adds to a move which processes respond at the member's old and new addresses.</summary>
     private async Task<MemberChange> ProbeAsync(MemberChange.Alter move, CancellationToken cancellation)
     {
-        var members = MembershipRules.ProbesFor(View, move);
-        var found = await Task.WhenAll(members.Select(member => claim.LocateAsync(member, cancellation)));
+        if (MembershipRules.ProbesFor(View, move) is not var (old, moved, holders))
+        {
+            return move with { Found = new Dictionary<Member, ProcessStamp?>(), IsUrlDead = false };
+        }
+
+        Member[] members = [old, moved, .. holders];
+        var processes = await Task.WhenAll(members.Select(member => claim.LocateAsync(member, cancellation)));
+        var found = members.Zip(processes).ToDictionary();
         return move with
         {
-            Found = members.Zip(found).ToDictionary(),
+            Found = found,
             IsUrlDead =
-                members is [var old, var moved, ..]
-                && moved.Url != old.Url
-                && found[1]?.Contradicts(moved) == true
+                moved.Url != old.Url
+                && found[moved]?.Contradicts(moved) == true
                 && !await _replicas.IsListening(new PeerAddress(moved.Url.IdnHost, moved.Url.Port)),
         };
     }
@@ -25,64 +50,60 @@ internal sealed partial class MembershipChanges
             : null;
 
     /// <summary>
-    /// Decides on a change. A rejection due to a member's state is retried briefly if the next heartbeat may change
-    /// that state: a new leader has not heard from all members yet, and a member may have just caught up or restarted.
+    /// Decides on a change, again and again until there is nothing to <see cref="WaitFor"/>. Cancellation makes the
+    /// latest rejection final.
     /// </summary>
     /// <returns>Null if this node has lost the leadership.</returns>
     private async ValueTask<MembershipDecision?> DecideAsync(MemberChange change, CancellationToken cancellation)
     {
-        var started = time.GetTimestamp();
-        var isConfirmed = false;
+        var requestedAt = time.GetTimestamp();
+        var isLeadershipConfirmed = false;
         while (true)
         {
-            var view = View;
-            var decision = rules.Decide(view, change);
-            var mayStateChange =
-                view.LedFor < settleTime || (time.GetElapsedTime(started) < settleTime && IsAnyMemberUnsettled(view));
-            var dependsOnMembers =
-                decision is MembershipDecision.Reject
-                {
-                    Reason: MembershipRejection.WouldLoseQuorum
-                        or MembershipRejection.LearnerBehind
-                        or MembershipRejection.MembersTooOld,
-                };
-
-            if (
-                decision is not MembershipDecision.Reject
-                && RejectionWithoutSilent(view, change, started) is { } unproven
-            )
+            var (decision, waitFor) = DecideNow(change, requestedAt);
+            if (waitFor == WaitFor.FreshResponses && !isLeadershipConfirmed)
             {
                 // A partitioned leader must not blame the others. The round also brings most responses at once.
-                if (!isConfirmed)
+                isLeadershipConfirmed = await ConfirmLeadershipAsync(cancellation);
+                if (!isLeadershipConfirmed)
                 {
-                    if (!await ConfirmLeadershipAsync(cancellation))
-                    {
-                        return null;
-                    }
-
-                    isConfirmed = true;
-                    continue;
-                }
-
-                if (cancellation.IsCancellationRequested)
-                {
-                    return unproven;
+                    return null;
                 }
             }
-            else if (!dependsOnMembers || !mayStateChange || cancellation.IsCancellationRequested)
+            else if (waitFor == WaitFor.Nothing || cancellation.IsCancellationRequested)
             {
                 return decision;
             }
-
-            await Task.Delay(_pause, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            else
+            {
+                await Task.Delay(_pause, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
         }
     }
 
-    /// <summary>
-    /// The rejection of a change if only the members count that have responded since it was requested. One that was
-    /// stopped or partitioned a moment earlier still looks healthy.
-    /// </summary>
-    private MembershipDecision.Reject? RejectionWithoutSilent(
+    private (MembershipDecision Decision, WaitFor WaitFor) DecideNow(MemberChange change, long requestedAt)
+    {
+        var view = View;
+        var decision = rules.Decide(view, change);
+        if (decision is not MembershipDecision.Reject rejection)
+        {
+            return RejectionWithoutUnresponsive(view, change, requestedAt) is { } provisional
+                ? (provisional, WaitFor.FreshResponses)
+                : (decision, WaitFor.Nothing);
+        }
+
+        var dependsOnMemberState =
+            rejection.Reason
+            is MembershipRejection.WouldLoseQuorum
+                or MembershipRejection.LearnerBehind
+                or MembershipRejection.MembersTooOld;
+        var mayStateChange =
+            view.LedFor < settleTime || (time.GetElapsedTime(requestedAt) < settleTime && IsAnyMemberUnsettled(view));
+        return (rejection, dependsOnMemberState && mayStateChange ? WaitFor.NextHeartbeat : WaitFor.Nothing);
+    }
+
+    /// <summary>The rejection of a change if only the members count that have responded since its request.</summary>
+    private MembershipDecision.Reject? RejectionWithoutUnresponsive(
         MembershipView view,
         MemberChange change,
         long requestedAt

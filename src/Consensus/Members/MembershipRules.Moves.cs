@@ -5,12 +5,15 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <content>Decides on a change of a member's addresses, by which processes respond at the old and the new ones.</content>
 internal sealed partial class MembershipRules
 {
-    /// <summary>The names and addresses that the leader must probe for <see cref="MemberChange.Alter.Found"/>.</summary>
-    public static Member[] ProbesFor(MembershipView view, MemberChange.Alter move)
+    /// <summary>
+    /// What the leader must probe for <see cref="MemberChange.Alter.Found"/>: the member at its old and its new
+    /// addresses, and the other members that hold one of the new ones. Null if it need not probe.
+    /// </summary>
+    public static (Member Old, Member Moved, Member[] Holders)? ProbesFor(MembershipView view, MemberChange.Alter move)
     {
         if (view.Current.Find(move.Id) is not { } old || move.Moved(old.Member) == old.Member)
         {
-            return [];
+            return null;
         }
 
         var moved = old with { Member = move.Moved(old.Member) };
@@ -18,7 +21,7 @@ internal sealed partial class MembershipRules
 
         // An operator moves a stopped member to free addresses at once, without waiting for a machine that is gone.
         var isDown = old.Id != view.Leader && view.HealthOf(old.Id).HasFailed;
-        return isDown && !move.IsAnnouncement && holders.Length == 0 ? [] : [old.Member, moved.Member, .. holders];
+        return isDown && !move.IsAnnouncement && holders.Length == 0 ? null : (old.Member, moved.Member, holders);
     }
 
     private static IEnumerable<ConfiguredMember> HoldersOfAddresses(MembershipView view, ConfiguredMember moved) =>
