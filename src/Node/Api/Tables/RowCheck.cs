@@ -23,10 +23,7 @@ namespace RaftCluster.Node.Api;
 /// </list>
 /// The hold is only in the leader's memory, so a failover leaves nothing behind.
 /// </remarks>
-/// <param name="checks">
-/// One for each column that depends on the rows. Its <c>Error</c> is what to report if a row does not fit. If that is
-/// null, every row fits, and the check only finds values that a dropped column of the same name has left behind.
-/// </param>
+/// <param name="checks">One for each column that depends on the rows.</param>
 internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyList<ColumnCheck> checks)
 {
     private static readonly TableSize _maxStep = new(Rows: 256, Bytes: 1 << 20);
@@ -85,7 +82,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
 
         // This only reads, and holds no writes, so it need not wait for the checks of other tables.
         var isShared = !table.Definition.Sites.IsEmpty;
-        if (isShared && checks.All(static check => check.OnlyLimitsSum))
+        if (isShared && checks.All(static check => check is ColumnCheck.SumLimit))
         {
             return await PassAsync(patches: false, deadline);
         }
@@ -105,7 +102,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         // Nothing needs a patch, and the checks only look for leftover values of dropped columns. A concurrent write
         // can't add such a value, so no further pass is needed. A table that is shared with other clusters (sites) has
         // only such checks.
-        if (_patched is null && (isShared || checks.All(static check => check.Error is null)))
+        if (_patched is null && (isShared || checks.All(static check => check.OnlyPatches)))
         {
             return null;
         }
@@ -113,7 +110,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         // Holding the writes would give the definition another version, which callers who share a table don't expect.
         // So only --protect-columns keeps a concurrent write from slipping past a check of sums. Otherwise
         // WarnOfLateRows or WarnIfUnknown reports it.
-        var onlyLimitsSums = checks.All(static check => check.Error is null || check.OnlyLimitsSum);
+        var onlyLimitsSums = checks.All(static check => check.OnlyPatches || check is ColumnCheck.SumLimit);
         if (_patched is null && onlyLimitsSums && !request.Node.Options.ProtectColumns)
         {
             var failure = await PassAsync(patches: false, deadline);
@@ -151,7 +148,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     /// <param name="revision">The revision of the new definition.</param>
     public List<string> WarnOfLateRows(long revision)
     {
-        var sums = checks.Where(static check => check.OnlyLimitsSum).ToList();
+        var sums = checks.Where(static check => check is ColumnCheck.SumLimit).ToList();
         if (sums.Count == 0 || revision <= _checkedRevision + 1)
         {
             return [];
@@ -204,8 +201,8 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         new(
             ProblemCode.TableConflict,
             $"rows still have values of {check.After.Name} from before it was dropped, which only a table with one "
-                + $"leader can {(check.StartsEmpty || check.Before is not null ? "erase" : "convert")}: choose another "
-                + "name, or send the whole earlier definition to show them again",
+                + $"leader can {(check is ColumnCheck.Conversion { Before: null } ? "convert" : "erase")}: choose "
+                + "another name, or send the whole earlier definition to show them again",
             check.After.Name
         );
 
@@ -321,7 +318,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         List<(Column Column, byte[] Value)>? members = null;
         foreach (var check in checks)
         {
-            if (!check.Fits(row.Value, out var value) || check.HidesNull(rows, table.Name, row))
+            if (!check.RowFits(rows, table.Name, row, out var value))
             {
                 var key = Encoding.UTF8.GetString(row.Key.Span);
                 var (path, detail, _) = check.Error!;
@@ -352,7 +349,10 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     }
 
     private bool MustKeepValues(ColumnCheck check) =>
-        !MayErase || (!check.StartsEmpty && table.Definition.FindFormer(check.After.Name) is { IsOmitted: true });
+        !MayErase
+        || (
+            check is not ColumnCheck.EmptyStart && table.Definition.FindFormer(check.After.Name) is { IsOmitted: true }
+        );
 
     /// <summary>
     /// Builds a patch that applies only if the row is unchanged. A row that a client has written meanwhile is checked

@@ -112,7 +112,8 @@ internal static class DefinitionChange
             if (WhyRowsMayNotFit(old, column) is { } doubt)
             {
                 var restores = FormerColumn.Returns(before, column);
-                checks.Add(new ColumnCheck(old, column, new ValidationError(path, doubt)) { Restores = restores });
+                var error = new ValidationError(path, doubt);
+                checks.Add(new ColumnCheck.Conversion(old, column, error) { RestoresLeftovers = restores });
             }
 
             columns.Add(column);
@@ -167,10 +168,10 @@ internal static class DefinitionChange
                 ? [.. checks, .. Conversions(before, after, checks)]
                 :
                 [
-                    new(Before: null, after.Columns[after.IndexOf(emptyColumn)], checks.FirstOrDefault()?.Error)
-                    {
-                        StartsEmpty = true,
-                    },
+                    new ColumnCheck.EmptyStart(
+                        after.Columns[after.IndexOf(emptyColumn)],
+                        checks.FirstOrDefault()?.Error
+                    ),
                 ];
         }
 
@@ -189,7 +190,7 @@ internal static class DefinitionChange
         from column in after.IsFree ? [] : after.Columns
         where column.Type.Format is not null && before.IndexOf(column.Name) < 0
         where !checks.Exists(check => check.After.Name == column.Name)
-        select new ColumnCheck(Before: null, column, Error: null);
+        select new ColumnCheck.Conversion(Before: null, column, Error: null);
 
     /// <summary>Further checks, for the widened columns that would start to show a former column's values.</summary>
     /// <param name="suspected">The kinds of values to look for even without a record of them.</param>
@@ -207,7 +208,7 @@ internal static class DefinitionChange
         let left = suspected | (former?.Values ?? ValueKinds.None)
         where old is not null && (left & old.Hidden & column.Shown) != ValueKinds.None
         where !checks.Exists(check => check.After.Name == column.Name)
-        select new ColumnCheck(old, column, Error: null);
+        select new ColumnCheck.Conversion(old, column, Error: null);
 
     /// <summary>Rejects a change that takes something from the programs which have ensured the table.</summary>
     private static ValidationError? CheckEnsured(TableDefinition before, TableDefinition after) =>

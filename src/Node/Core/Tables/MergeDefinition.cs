@@ -83,8 +83,8 @@ internal static class MergeDefinition
                 "is a sum, which may have at most 1,000 digits before and after the decimal point"
             );
             if (
-                !ColumnCheck.FitsSum(column.ValueInOlderRows)
-                || (column.Default is ColumnDefault.Constant constant && !ColumnCheck.FitsSum(constant.Json))
+                !ColumnCheck.SumLimit.Allows(column.ValueInOlderRows)
+                || (column.Default is ColumnDefault.Constant constant && !ColumnCheck.SumLimit.Allows(constant.Json))
             )
             {
                 return error with { Detail = $"{error.Detail}; its default does not fit" };
@@ -97,7 +97,7 @@ internal static class MergeDefinition
             var hadNumbers = before?.FindFormer(column.Name)?.Values.HasFlag(ValueKinds.Numbers) == true;
             if (before is { Leaderless: null } && (before.Sites.IsEmpty || isSmall || (protects && hadNumbers)))
             {
-                checks.Add(new ColumnCheck(column, column, error) { OnlyLimitsSum = true });
+                checks.Add(new ColumnCheck.SumLimit(column, error));
             }
         }
 
@@ -121,13 +121,13 @@ internal static class MergeDefinition
         where former.NullsUpTo > 0 && before!.Find(former.Name) is null
         let column = after.Find(former.Name)
         where column is { Nullable: true, ValueInOlderRows: not null }
-        where !checks.Exists(check => check.StartsEmpty && check.After.Name == former.Name)
+        where !checks.Exists(check => check is ColumnCheck.EmptyStart && check.After.Name == former.Name)
         let error = new ValidationError(
             JsonPaths.Member("", former.Name),
             "would show its default in rows that had null before it was dropped: add it without a default first, and "
                 + "then set the default"
         )
-        select new ColumnCheck(column, column, error) { NullsUpTo = former.NullsUpTo!.Value };
+        select new ColumnCheck.HiddenNull(column, error, former.NullsUpTo!.Value);
 
     public static bool HasSums(TableDefinition definition) => RulesOf(definition).Values.Contains(ColumnRule.Sum);
 
