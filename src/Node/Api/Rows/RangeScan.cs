@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Api;
 /// <see cref="NextView"/> until <see cref="Slice.IsEnd"/>. A page is one response, which may have many slices. A
 /// <c>Pace</c> makes a long scan yield its thread to other reads now and then.
 /// </remarks>
-internal sealed class RangeScan(RangeQuery query, RowsQuery read)
+internal sealed class RangeScan(RangeQuery query)
 {
     /// <summary>
     /// How many bytes are written from one view. A client may read slowly, and a view that stays open that long would
@@ -29,33 +29,18 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <summary>How many rows are counted between checks of the clock.</summary>
     private const int RowsPerStep = 1000;
 
-    /// <summary>After so many bytes the store returns a row that does not match, so that the scan can pause.</summary>
-    private const int MaxSkippedBytes = 8 << 10;
-
     // Page tokens are bound to the query as it came, whose range an index replaces.
     private readonly RangeQuery _requested = query;
     private RangeQuery _query = query;
-    private RowForm _form = null!;
-    private RowFilter? _filter;
-    private IndexScan? _index;
+    private RangeCursor _cursor = null!;
 
     // For page tokens: the revision that is read, with the id of the leader's term that made it (its timeline).
     private TimelinePosition _position;
 
-    // The rows examined so far; the bytes read in this slice; and the bytes skipped since the store last returned a
-    // row.
-    private long _scanned;
-    private long _bytesRead;
-    private long _skippedBytes;
-
-    // The filter's verdict on the row that the store has returned last. Null if the store does not call Skips, so that
-    // Matches must apply the filter itself.
-    private bool? _isAccepted;
-
     /// <summary>How many rows were read; null for a plain list, which reads what it returns.</summary>
-    public long? Scanned => _filter is null && _index is null ? null : _scanned;
+    public long? Scanned => _cursor.IsPlainList ? null : _cursor.Scanned;
 
-    public RowForm Form => _form;
+    public RowForm Form => _cursor.Form;
 
     /// <summary>
     /// The first slice. It covers <c>Rest</c>: the keys after the page token, or without one the entire range.
@@ -65,39 +50,42 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
     /// <summary>Starts the scan with a view that was taken after the read gate opened.</summary>
     /// <returns>Why the rows can't be read; null when they can.</returns>
-    public Problem? Begin(RequestContext request, IRowReader view)
+    public Problem? Begin(RequestContext request, RowsQuery read, IRowReader view)
     {
         if (CheckPageToken(request) is { } lost)
         {
             return lost;
         }
 
-        _position = view.Timelines.At(read.RevisionIn(view));
+        var revision = read.RevisionIn(view);
+        _position = view.Timelines.At(revision);
 
         // The revision must be readable, the table must exist, and the memory for long reads must not be used up.
-        if ((read.CheckHistory(view) ?? Bind(request, view) ?? Rejections.OfWaitingRows(request.Node)) is { } rejected)
+        var rejected =
+            read.CheckHistory(view) ?? Bind(request, view, revision) ?? Rejections.OfWaitingRows(request.Node);
+        if (rejected is not null)
         {
             return rejected;
         }
 
         // With an index, the query's range and its page tokens refer to the index's positions: the keys of either its
         // entries or its rows.
-        if (_index is not null)
+        if (_cursor.Index is { } index)
         {
-            _query = _query with { Range = _index.Positions };
+            _query = _query with { Range = index.Positions };
         }
 
         // A page token has only the start of a very long key, so look up the complete key.
         if (_query.After is { IsShortened: true } page)
         {
-            _query = _query with { After = page.Complete(view, _index?.TableOfPositions ?? _query.Table) };
+            _query = _query with { After = page.Complete(view, _cursor.Index?.TableOfPositions ?? _query.Table) };
         }
 
         return null;
     }
 
     /// <summary>Forgets the rows that <see cref="FindEndOfPageAsync"/> has read, which are read again.</summary>
-    public void ResetScanned() => _scanned = 0;
+    public void ResetScanned() => _cursor.Scanned = 0;
 
     public string TokenAfter(ReadOnlyMemory<byte> key) =>
         new PageToken(_position.Revision, _requested.Hash, key, _position.Timeline).ToString();
@@ -123,14 +111,13 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
             // 1. Without a filter, ask the store's own index of row counts, if it has one for this table.
             // 2. If every key or index entry in the range matches, count those in steps, without reading values.
             // 3. Read each row, and apply the filter.
-            var isPlainList = _filter is null && _index is null;
-            if (isPlainList && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
+            if (_cursor.IsPlainList && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
             {
                 count = all;
             }
-            else if (_index?.IsExact ?? _filter is null)
+            else if (_cursor.MatchesAll)
             {
-                var rest = _index?.Entries ?? _query.Range;
+                var rest = _cursor.Index?.Entries ?? _query.Range;
                 long step;
                 do
                 {
@@ -140,20 +127,20 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                         await pace.YieldAsync(request.Aborted);
                     }
 
-                    step = view.Count(_index?.Table ?? _query.Table, ref rest, revision, RowsPerStep);
-                    _scanned = count += step;
+                    step = view.Count(_cursor.Index?.Table ?? _query.Table, ref rest, revision, RowsPerStep);
+                    _cursor.Scanned = count += step;
                 } while (step == RowsPerStep);
             }
             else
             {
-                foreach (var row in Read(view, _query.Range, revision, descending: false))
+                foreach (var candidate in _cursor.Read(view, _query.Table, _query.Range, revision, descending: false))
                 {
                     if (pace.ShouldYield)
                     {
-                        await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
+                        await pace.YieldAsync(candidate.Size, request.Aborted);
                     }
 
-                    count += Matches(row) ? 1 : 0;
+                    count += candidate.IsMatch ? 1 : 0;
                 }
             }
         }
@@ -176,14 +163,14 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     )
     {
         var last = ReadOnlyMemory<byte>.Empty;
-        foreach (var row in Read(view, _query.Rest, revision, _query.Descending))
+        foreach (var candidate in _cursor.Read(view, _query.Table, _query.Rest, revision, _query.Descending))
         {
             if (pace.ShouldYield)
             {
-                await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
+                await pace.YieldAsync(candidate.Size, request.Aborted);
             }
 
-            if (!Matches(row))
+            if (!candidate.IsMatch)
             {
                 continue;
             }
@@ -193,7 +180,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 return TokenAfter(last);
             }
 
-            last = PositionOf(row);
+            last = candidate.Position;
         }
 
         return null;
@@ -212,17 +199,17 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         var maxWritten = rows.Written + SliceBytes;
         var rowsLeft = slice.Left;
         var lastKey = slice.LastKey;
-        _bytesRead = 0;
+        var bytesRead = 0L;
         try
         {
-            foreach (var row in Read(view, slice.Range, revision, _query.Descending))
+            foreach (var candidate in _cursor.Read(view, _query.Table, slice.Range, revision, _query.Descending))
             {
                 if (pace.ShouldYield)
                 {
-                    await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
+                    await pace.YieldAsync(candidate.Size, request.Aborted);
                 }
 
-                if (Matches(row))
+                if (candidate.IsMatch)
                 {
                     if (rowsLeft == 0)
                     {
@@ -230,20 +217,22 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                         return slice with { LastKey = lastKey.ToArray(), HasMore = true, IsEnd = true };
                     }
 
-                    if (!rows.Write(row))
+                    if (!rows.Write(candidate.Row))
                     {
                         // The row does not fit into the slice's memory budget, so the next slice starts with it.
-                        return Unfinished(StartingAt(slice.Range, PositionOf(row)), rowsLeft, lastKey);
+                        return Unfinished(StartingAt(slice.Range, candidate.Position), rowsLeft, lastKey);
                     }
 
-                    lastKey = PositionOf(row);
+                    lastKey = candidate.Position;
                     rowsLeft--;
                 }
 
+                bytesRead += candidate.BytesRead;
+
                 // This view has been used enough, so the next slice starts after this row.
-                if (rows.Written >= maxWritten || _bytesRead >= SliceBytesRead)
+                if (rows.Written >= maxWritten || bytesRead >= SliceBytesRead)
                 {
-                    return Unfinished(_query.Continue(PositionOf(row).ToArray()), rowsLeft, lastKey);
+                    return Unfinished(_query.Continue(candidate.Position.ToArray()), rowsLeft, lastKey);
                 }
             }
         }
@@ -276,10 +265,10 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         return null;
     }
 
-    /// <summary>Finds the table, and binds the filters to its columns.</summary>
-    private Problem? Bind(RequestContext request, IRowReader view)
+    /// <summary>Finds the table, binds the filters to its columns, and chooses an index.</summary>
+    private Problem? Bind(RequestContext request, IRowReader view, long revision)
     {
-        if (request.Node.Definitions.Find(view, _query.Table, read.RevisionIn(view)) is not { } table)
+        if (request.Node.Definitions.Find(view, _query.Table, revision) is not { } table)
         {
             return TableChecks.Absent(_query.Table) with { Revision = view.Position.Revision };
         }
@@ -289,13 +278,16 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
             return TableChecks.NoHistory();
         }
 
-        _form = new RowForm(table) { HidesPasswords = RequestAccess.HidesPasswords(request, table.Name) };
-        if (!_query.Filters.IsEmpty && RowFilter.Bind(_query.Filters, table.Definition, out _filter) is { } fault)
+        var form = new RowForm(table) { HidesPasswords = RequestAccess.HidesPasswords(request, table.Name) };
+        RowFilter? filter = null;
+        if (!_query.Filters.IsEmpty && RowFilter.Bind(_query.Filters, table.Definition, out filter) is { } fault)
         {
             return Problem.Malformed("where", $"where: {fault.Path} {fault.Detail}");
         }
 
-        return IndexScan.Choose(view, read.RevisionIn(view), _query, _filter, out _index);
+        var problem = IndexScan.Choose(view, revision, _query, filter, out var index);
+        _cursor = new RangeCursor(form, filter, index);
+        return problem;
     }
 
     /// <summary>The slice with which an unfinished response continues.</summary>
@@ -315,54 +307,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         {
             Start = key.ToArray(),
         };
-    }
-
-    private IEnumerable<Row> Read(IRowReader view, KeyRange range, long revision, bool descending) =>
-        _index?.Read(view, range, revision, descending)
-        ?? view.List(_query.Table, range, revision, descending, _filter is null || _form.HidesPasswords ? null : Skips);
-
-    /// <summary>
-    /// The store calls this for each row, and leaves out those for which it returns true. That saves copying the rows
-    /// which fail the filter.
-    /// </summary>
-    private bool Skips(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
-    {
-        _isAccepted = _filter!.Accepts(value);
-        if (_isAccepted.Value || _skippedBytes + key.Length + value.Length > MaxSkippedBytes)
-        {
-            return false;
-        }
-
-        _scanned++;
-        _skippedBytes += key.Length + value.Length;
-        return true;
-    }
-
-    private ReadOnlyMemory<byte> PositionOf(Row row) => _index?.Position ?? row.Key;
-
-    /// <summary>
-    /// Counts a row as scanned, and returns whether it passes the filter. A row with an empty key is a placeholder for
-    /// an index entry that was skipped.
-    /// </summary>
-    private bool Matches(Row row)
-    {
-        _scanned += row.Key.IsEmpty ? 0 : 1;
-        _bytesRead += _skippedBytes + row.Key.Length + row.Value.Length;
-        _skippedBytes = 0;
-
-        if (row.Key.IsEmpty)
-        {
-            return false;
-        }
-
-        if (_isAccepted is { } verdictOfSkips)
-        {
-            return verdictOfSkips;
-        }
-
-        // The filter can test the stored value directly. But password hashes that the caller may not read are removed
-        // first, or a filter could reveal them.
-        return _filter is null || _filter.Accepts((_form.HidesPasswords ? _form.ValueOf(row) : row.Value).Span);
     }
 
     /// <summary>The progress of the response.</summary>

@@ -60,8 +60,8 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
             return call.Api.Leaderless!.ReadRangeAsync(call, leaderless, rangeQuery);
         }
 
-        var scan = new RangeScan(rangeQuery, this);
-        if (scan.Begin(call, view) is { } rejected)
+        var scan = new RangeScan(rangeQuery);
+        if (scan.Begin(call, this, view) is { } rejected)
         {
             view.Dispose();
             return call.RejectAsync(rejected);
