@@ -142,7 +142,7 @@ internal sealed class AttemptSender(
         var started = options.Time.GetTimestamp();
         if (addresses.IncarnationAt(endpoint) is null)
         {
-            var probe = new Call(HttpMethod.Get, NodeMonitor.ProbeTarget) { Credentials = options.WithOnlyToken(null) };
+            var probe = new Call(HttpMethod.Get, NodeProber.Target) { Credentials = options.WithOnlyToken(null) };
             _ = await ExchangeAsync(probe, endpoint, limits with { Idle = limits.Idle / 2 }, cancellation);
         }
 

@@ -47,7 +47,7 @@ internal sealed class BalancerDetector(RaftClusterOptions anonymous, HttpMessage
         try
         {
             using var timeout = new CancellationTokenSource(_probeTimeout, anonymous.Time);
-            using var request = Requests.Message(anonymous, HttpMethod.Get, endpoint, NodeMonitor.ProbeTarget);
+            using var request = Requests.Message(anonymous, HttpMethod.Get, endpoint, NodeProber.Target);
             using var response = await unpooled.SendAsync(request, timeout.Token);
             var node = response.Headers.TryGetValues("Raft-Node", out var names) ? names.First() : null;
             lock (_gate)

@@ -19,11 +19,11 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
     private static readonly TimeSpan _waitForEquals = TimeSpan.FromMilliseconds(60);
 
     private readonly TaskCompletionSource _firstResult = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly Call _probe = new(HttpMethod.Get, NodeMonitor.ProbeTarget)
+    private readonly Call _probe = new(HttpMethod.Get, NodeProber.Target)
     {
         Credentials = options.WithOnlyToken(null),
         SendsWaitHeader = false,
-        MaxResponse = NodeMonitor.MaxProbeResponseLength,
+        MaxResponse = NodeProber.MaxResponseLength,
     };
 
     private bool _isRunning;

@@ -1,4 +1,5 @@
 using RaftCluster.Client;
+using RaftCluster.Tests.Integrations;
 
 namespace RaftCluster.Tests.Client;
 
@@ -39,5 +40,39 @@ public sealed class SlowNodeTests
                 return script.Requests is [{ Host: "n1" }, .., var newest] && newest.Host == last;
             }
         );
+    }
+
+    [Fact]
+    public async Task Node_that_failed_its_last_probe_does_not_replace_a_slow_one()
+    {
+        var time = new VirtualTime(jumps: false);
+        var probesOfN2 = 0;
+        using var script = new Script();
+        using var http = new HttpMessageInvoker(
+            new Interceptor(request =>
+                request.RequestUri!.Host == "n2" && Interlocked.Increment(ref probesOfN2) > 1
+                    ? throw new HttpRequestException("Connection refused")
+                    : Task.CompletedTask
+            )
+            {
+                InnerHandler = script,
+            }
+        );
+        var monitor = new NodeMonitor(new() { Endpoints = [Script.N1, Script.N2], Time = time }, http);
+        monitor.Check(Script.N2);
+        await Eventually.HoldsAsync("n2 responds", () => monitor.LastReceivedAt(Script.N2) != long.MinValue);
+
+        // The third probe starts only after the failure of the second was recorded.
+        await Eventually.HoldsAsync(
+            "n2 has failed a probe",
+            () =>
+            {
+                time.Advance(monitor.Interval);
+                monitor.Check(Script.N2);
+                return Volatile.Read(ref probesOfN2) >= 3;
+            }
+        );
+
+        Assert.Null(monitor.FindBetter(Script.N1));
     }
 }
