@@ -12,6 +12,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// </code>
 /// For one thread.
 /// </summary>
+/// <remarks>
+/// A scan of a list steps over the tombstones of all rows that the lease has had. So a scan leaves the lease's count in
+/// memory, and also its rows if the list is mostly tombstones. <see cref="Set"/> keeps both current.
+/// </remarks>
 internal sealed class LeaseIndex
 {
     /// <summary>The bytes of the lease id with which each key starts.</summary>
@@ -21,7 +25,7 @@ internal sealed class LeaseIndex
     private const nint NoSnapshot = 0;
 
     /// <summary>Clearing a dictionary costs its capacity, so a large entry must not leave a large one.</summary>
-    private const int KeptCapacity = 1024;
+    private const int MaxIdleCapacity = 1024;
 
     /// <summary>Reading this many bytes of rows takes about as long as stepping over a tombstone.</summary>
     private const int BytesPerTombstone = 128;
@@ -36,20 +40,19 @@ internal sealed class LeaseIndex
     private readonly Database _database;
     private readonly EntryBatch _batch;
 
-    // The current entry's changes, which are not in the database yet: true if a key is added, false if removed.
-    private readonly Dictionary<byte[], bool> _pending = new(KeysByBytes.Instance);
-
-    // The row counts of the leases that were scanned. Set keeps a count current until its lease ends, even at 0,
-    // because another scan would step over the tombstones of all rows that the lease has had.
-    // Removed is about the number of those tombstones, and negative once the rows were kept.
-    private readonly Dictionary<long, (long Rows, long Removed)> _counts = [];
+    // These two caches last until a lease ends, even if it has no rows.
+    private readonly Dictionary<long, Count> _counts = [];
     private readonly KeptLeaseRows _kept = new();
 
-    // The leases that the current entry has found without rows or tombstones.
+    // The fields below last for one log entry.
+    // Its changes, which are not in the database yet: true if a key is added, false if removed.
+    private readonly Dictionary<byte[], bool> _pending = new(KeysByBytes.Instance);
+
+    // The leases that a scan has found without rows or tombstones.
     private readonly HashSet<long> _unused = [];
 
-    // The leases of which the current entry has seen that they have one stored row, as that of a TTL does. Clearing
-    // that row ends the lease, which would otherwise take a search for each.
+    // The leases that InRange has seen with one stored row, as that of a TTL has. Clearing that row ends the lease,
+    // for which ReadRows would otherwise take a search.
     private readonly Dictionary<long, byte[]> _onlyKeys = [];
 
     public LeaseIndex(Database database, EntryBatch batch)
@@ -86,13 +89,21 @@ internal sealed class LeaseIndex
         if (_counts.TryGetValue(lease, out var count) && IsListed(key) != listed)
         {
             // Only puts let the tombstones outnumber the rows that a lease can have, and they are still few now.
-            if (listed && IsWorthKeeping(count.Rows, count.Removed))
+            if (listed && IsWorthKeeping(count))
             {
-                Keep(lease, count.Rows == 0 ? [] : ReadRows(lease));
-                count = _counts[lease];
+                count = Keep(lease, count.Rows == 0 ? [] : ReadRows(lease));
             }
 
-            _counts[lease] = listed ? (count.Rows + 1, count.Removed) : (count.Rows - 1, count.Removed + 1);
+            _counts[lease] = listed
+                ? count with
+                {
+                    Rows = count.Rows + 1,
+                }
+                : count with
+                {
+                    Rows = count.Rows - 1,
+                    Tombstones = count.Tombstones + 1,
+                };
             _kept.Set(lease, row, listed);
         }
 
@@ -141,25 +152,7 @@ internal sealed class LeaseIndex
             return [.. kept];
         }
 
-        if (_counts.TryGetValue(lease, out var count) && count.Rows == 0)
-        {
-            return [];
-        }
-
-        var tombstonesBefore = ScannedKeys.Tombstones;
-        var rows = ReadRows(lease);
-        var tombstones = ScannedKeys.Tombstones - tombstonesBefore;
-        _counts[lease] = (rows.Count, tombstones);
-        if (IsWorthKeeping(rows.Count, tombstones))
-        {
-            Keep(lease, rows);
-        }
-        else if (rows.Count == 0 && tombstones == 0)
-        {
-            _unused.Add(lease);
-        }
-
-        return rows;
+        return _counts.TryGetValue(lease, out var count) && count.Rows == 0 ? [] : ScanAndCache(lease);
     }
 
     /// <summary>The rows of a range that are on leases, with their lease ids, in no order.</summary>
@@ -201,7 +194,9 @@ internal sealed class LeaseIndex
                 if (key is not null && !_pending.ContainsKey(key))
                 {
                     keys.Add(key);
-                    if (lease != previous && (isValid ? LeaseOf(cursor.Key) != lease : !cursor.HasGivenUp))
+                    var isFirstOfLease = lease != previous;
+                    var isLastOfLease = isValid ? LeaseOf(cursor.Key) != lease : !cursor.HasGivenUp;
+                    if (isFirstOfLease && isLastOfLease)
                     {
                         _onlyKeys[lease] = key;
                     }
@@ -241,11 +236,25 @@ internal sealed class LeaseIndex
         }
 
         _unused.Clear();
-        _unused.TrimExcess(KeptCapacity);
+        _unused.TrimExcess(MaxIdleCapacity);
         _onlyKeys.Clear();
-        _onlyKeys.TrimExcess(KeptCapacity);
+        _onlyKeys.TrimExcess(MaxIdleCapacity);
         _pending.Clear();
-        _pending.TrimExcess(KeptCapacity);
+        _pending.TrimExcess(MaxIdleCapacity);
+    }
+
+    private List<RowId> ScanAndCache(long lease)
+    {
+        var tombstonesBefore = ScannedKeys.Tombstones;
+        var rows = ReadRows(lease);
+        var count = new Count(rows.Count, ScannedKeys.Tombstones - tombstonesBefore);
+        _counts[lease] = IsWorthKeeping(count) ? Keep(lease, rows) : count;
+        if (count is { Rows: 0, Tombstones: 0 })
+        {
+            _unused.Add(lease);
+        }
+
+        return rows;
     }
 
     private List<RowId> ReadRows(long lease)
@@ -290,15 +299,14 @@ internal sealed class LeaseIndex
         return rows;
     }
 
-    private bool IsWorthKeeping(long rows, long tombstones) =>
-        tombstones >= rows + MinTombstonesToKeep && _kept.MayFit(rows);
+    private bool IsWorthKeeping(Count count) =>
+        !count.HasTriedToKeep && count.Tombstones >= count.Rows + MinTombstonesToKeep && _kept.MayFit(count.Rows);
 
-    private void Keep(long lease, List<RowId> rows)
+    /// <summary>Keeps a lease's rows in memory if they fit, and returns its new count.</summary>
+    private Count Keep(long lease, List<RowId> rows)
     {
         _kept.KeepIfFits(lease, rows);
-
-        // If the rows turn out to be too large, no put tries again, because it would pass ever more tombstones.
-        _counts[lease] = (rows.Count, Removed: long.MinValue);
+        return new Count(rows.Count, Tombstones: 0, HasTriedToKeep: true);
     }
 
     /// <summary>Passes the tombstones of the leases that clients have asked for now, so that no write has to.</summary>
@@ -315,7 +323,7 @@ internal sealed class LeaseIndex
                 && Utf8Parser.TryParse(RowKey.KeyOf(leases.Key), out long lease, out _)
             )
             {
-                RowsOf(lease);
+                ScanAndCache(lease);
             }
         }
 
@@ -343,4 +351,11 @@ internal sealed class LeaseIndex
 
     private static RowId ToRowId(ReadOnlySpan<byte> rowKey) =>
         new(RowKey.TableOf(rowKey).ToArray(), RowKey.KeyOf(rowKey).ToArray());
+
+    /// <summary>The size of a lease's list.</summary>
+    /// <param name="Tombstones">About how many a scan would step over.</param>
+    /// <param name="HasTriedToKeep">
+    /// If so, no put tries again. Were the rows too large, each try would step over more tombstones.
+    /// </param>
+    private readonly record struct Count(long Rows, long Tombstones, bool HasTriedToKeep = false);
 }
