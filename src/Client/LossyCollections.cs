@@ -8,6 +8,7 @@ namespace RaftCluster.Client;
 
 /// <summary>Rejects the collections that a JSON array or object does not give back as they were.</summary>
 [RequiresUnreferencedCode(WebJson.UsesReflection)]
+[RequiresDynamicCode(WebJson.UsesReflection)]
 internal static class LossyCollections
 {
     private const BindingFlags Declared = BindingFlags.Instance | BindingFlags.Public | BindingFlags.DeclaredOnly;
@@ -50,13 +51,22 @@ internal static class LossyCollections
         IsOfLibrary(type) || type.IsDefined(typeof(CompilerGeneratedAttribute))
             ? []
             : type.GetProperties(Declared)
-                .Where(static one => one.Name is not ("Capacity" or "Count" or "IsReadOnly" or "Comparer"))
-                .Where(static one => one.GetIndexParameters() is [])
-                .Where(static one => one.CanWrite || one.GetMethod!.IsDefined(typeof(CompilerGeneratedAttribute)))
+                .Where(HoldsData)
                 .Concat<System.Reflection.MemberInfo>(type.GetFields(Declared))
                 .Where(static one =>
                     one.GetCustomAttribute<JsonIgnoreAttribute>() is not { Condition: JsonIgnoreCondition.Always }
                 );
+
+    // A collection's interfaces describe its elements, and a capacity that is set by code only sizes its storage.
+    private static bool HoldsData(PropertyInfo property) =>
+        property switch
+        {
+            _ when property.GetIndexParameters() is not [] => false,
+            { Name: "Count" or "IsReadOnly" or "Comparer" or "Keys" or "Values" } or { GetMethod: null } => false,
+            _ when property.GetMethod.IsDefined(typeof(CompilerGeneratedAttribute)) => true,
+            { Name: "Capacity" } => false,
+            _ => property.CanWrite || ReadOnlyMembers.FieldReturnedBy(property) is not null,
+        };
 
     private static bool IsOfLibrary(Type type) =>
         type.IsArray

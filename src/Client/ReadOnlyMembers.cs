@@ -61,7 +61,7 @@ internal static class ReadOnlyMembers
     /// The field of a getter that is exactly <c>_tags</c> or <c>_tags.AsReadOnly()</c>. Only its code tells: reading the
     /// result of <c>_price * 1.2m</c> back into its field would corrupt it.
     /// </summary>
-    private static FieldInfo? FieldReturnedBy(PropertyInfo property)
+    internal static FieldInfo? FieldReturnedBy(PropertyInfo property)
     {
         const byte LoadThis = 0x02,
             LoadField = 0x7B,

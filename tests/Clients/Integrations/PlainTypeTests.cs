@@ -523,7 +523,7 @@ public sealed class PlainTypeTests : AccountTests
         public PageOfNumbers()
             : this(0) { }
 
-        public int Total { get; } = total;
+        public int Total => total;
     }
 
     private sealed record OmitsNull
