@@ -275,7 +275,7 @@ internal static partial class BackupCommand
         }
         else
         {
-            report.PrintText(output, location.IsArchive);
+            report.PrintText(output);
             restored!.Access?.Print(output);
         }
 

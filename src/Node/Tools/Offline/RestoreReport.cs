@@ -73,7 +73,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
     }
 
     /// <summary>Prints the result for people, with the commands that start the new cluster.</summary>
-    public void PrintText(TextWriter output, bool isFromArchive)
+    public void PrintText(TextWriter output)
     {
         var (position, identity, raisedTo) = restored;
         var data = Path.GetFullPath(restore.Data);
@@ -110,13 +110,6 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         }
 
         StartCommands.Print(output, data, identity);
-        if (isFromArchive)
-        {
-            output.WriteLine(
-                "A test copy must not save backups to the same place: it would add a second incarnation there."
-            );
-        }
-
         if (restored.Subscriptions > 0)
         {
             output.WriteLine("Its subscriptions are paused: 'raftctl subscription list' shows them.");

@@ -40,6 +40,7 @@ internal static class StartCommands
             "Replace the words in capitals; FIRST-URL is the first node's new address. Add your other options, "
                 + "but no --members."
         );
+        output.WriteLine("A test copy must not save backups to the original's place: leave out the backup options.");
     }
 
     private static LastStart ForAnotherNode(LastStart first)
