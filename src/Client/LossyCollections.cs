@@ -62,7 +62,9 @@ internal static class LossyCollections
         property switch
         {
             _ when property.GetIndexParameters() is not [] => false,
-            { Name: "Count" or "IsReadOnly" or "Comparer" or "Keys" or "Values" } or { GetMethod: null } => false,
+            { Name: "Count" or "IsReadOnly" or "Comparer" or "Keys" or "Values" }
+                when property.GetSetMethod() is null => false,
+            { GetMethod: null } => false,
             _ when property.GetMethod.IsDefined(typeof(CompilerGeneratedAttribute)) => true,
             { Name: "Capacity" } => false,
             _ => property.CanWrite || ReadOnlyMembers.FieldReturnedBy(property) is not null,
