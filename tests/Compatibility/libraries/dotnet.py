@@ -12,7 +12,7 @@ from history import PASS, Results, each, extract, failures, run_xunit
 
 TESTS, ASSEMBLY = "tests/Clients", "RaftCluster.Tests.Clients"
 BUILT = f"{TESTS}/bin/Release/net10.0"
-SOURCES = [f"{TESTS}/{name}" for name in ("Client", "Integrations", "Replica")]
+SOURCES = [f"{TESTS}/{name}" for name in ("Client", "Integrations", "Replica", "OtherUsers.cs")]
 PROJECT = """<Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
     <OutputType>Exe</OutputType>
