@@ -339,8 +339,10 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
     /// <returns>Whether only a snapshot can help the member.</returns>
     private bool OnRejected(in Append append, in AppendReply reply, long first)
     {
-        // The member may have lost entries with its disk, or have set its log aside.
-        Match = 0;
+        // The member may have lost entries with its disk, or have set its log aside. But if a request of the stream has
+        // only overtaken an earlier one, the member still has all that it has acknowledged, and stays healthy.
+        var hasOvertaken = _flow == Flow.Streaming && reply.LastIndex >= Match && reply.LastIndex < append.Previous;
+        Match = hasOvertaken && append.Previous >= first ? Match : 0;
         if (reply.Term > term || append.Previous < first)
         {
             // Stepping back can't help: this leader is deposed, or its log has no earlier entry, and the member needs a
