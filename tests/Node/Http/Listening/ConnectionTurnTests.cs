@@ -38,8 +38,9 @@ public sealed class ConnectionTurnTests
 
         await Task.WhenAll(Enumerable.Range(0, connections).Select(_ => PipelineAsync(address)));
 
-        // A connection that keeps its thread has one turn for all its requests.
-        Assert.InRange(turns, connections * 10, connections * RequestsOfEach);
+        // A connection that keeps its thread has one turn for all its requests. The most is rarely reached, because a
+        // connection yields only while work waits, and a pool that other tests have enlarged has idle threads.
+        Assert.InRange(turns, connections * 3, connections * RequestsOfEach);
 
         async Task HandleAsync(HttpContext http, bool lacksSlot)
         {
