@@ -24,20 +24,24 @@ internal sealed class PeerProxy : IDisposable
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(5);
 
-    private readonly TestCluster _cluster;
-    private readonly TestClusterNode _node;
     private readonly int _port;
+    private readonly HoldsBack _holdsBack;
     private readonly TcpListener _listener;
 
-    private PeerProxy(TestCluster cluster, TestClusterNode node, int port)
+    private PeerProxy(int port, HoldsBack holdsBack)
     {
-        (_cluster, _node, _port) = (cluster, node, port);
+        (_port, _holdsBack) = (port, holdsBack);
         _listener = new TcpListener(IPAddress.Parse(Host), port);
     }
 
-    internal static PeerProxy Start(TestCluster cluster, TestClusterNode node, int port)
+    /// <summary>Whether data must still wait, in either direction of a connection.</summary>
+    /// <param name="caller">The name of the node that has opened the connection.</param>
+    /// <param name="received">The timestamp at which the proxy has received the data.</param>
+    internal delegate bool HoldsBack(string caller, long received);
+
+    internal static PeerProxy Start(int port, HoldsBack holdsBack)
     {
-        var proxy = new PeerProxy(cluster, node, port);
+        var proxy = new PeerProxy(port, holdsBack);
         proxy._listener.Start();
         _ = proxy.AcceptAsync();
         return proxy;
@@ -75,8 +79,7 @@ internal sealed class PeerProxy : IDisposable
             await outgoing.ConnectAsync(IPAddress.Loopback, _port).ConfigureAwait(false);
             var (from, to, hello) = (incoming.GetStream(), outgoing.GetStream(), new byte[CallerOffset + CallerLength]);
             await from.ReadExactlyAsync(hello).ConfigureAwait(false);
-            var name = Encoding.UTF8.GetString(hello.AsSpan(CallerOffset));
-            var caller = _cluster.Nodes.FirstOrDefault(node => node.Id == name);
+            var caller = Encoding.UTF8.GetString(hello.AsSpan(CallerOffset));
 
             // The node can't act on this part before the rest of the hello arrives.
             await to.WriteAsync(hello).ConfigureAwait(false);
@@ -89,28 +92,41 @@ internal sealed class PeerProxy : IDisposable
         }
     }
 
-    /// <summary>Reads ahead of its writes, so that a delay adds latency and does not add up.</summary>
-    private async Task PumpAsync(
-        NetworkStream from,
-        NetworkStream to,
-        TestClusterNode? caller,
-        CancellationTokenSource closed
-    )
+    /// <summary>
+    /// Carries one direction. It reads ahead of its writes, so that a delay adds latency and does not add up. When the
+    /// sender closes, it delivers what it has read, and only then closes both directions.
+    /// </summary>
+    private async Task PumpAsync(NetworkStream from, NetworkStream to, string caller, CancellationTokenSource closed)
     {
         var chunks = Channel.CreateBounded<(byte[] Bytes, long Received)>(MaxChunks);
-        Task[] both = [ReadAsync(), WriteAsync()];
-        await Task.WhenAny(both).ConfigureAwait(false);
-        await closed.CancelAsync().ConfigureAwait(false);
-        await Task.WhenAll(both).ConfigureAwait(false);
+        var reading = ReadAsync();
+        try
+        {
+            await WriteAsync().ConfigureAwait(false);
+            await closed.CancelAsync().ConfigureAwait(false);
+        }
+        finally
+        {
+            // A failed write ends only this direction, because the other may still hold the receiver's last data.
+            _ = chunks.Writer.TryComplete();
+            await reading.ConfigureAwait(false);
+        }
 
         async Task ReadAsync()
         {
             var buffer = new byte[ChunkBytes];
-            while (await from.ReadAsync(buffer, closed.Token).ConfigureAwait(false) is > 0 and var length)
+            try
             {
-                await chunks
-                    .Writer.WriteAsync((buffer[..length], Stopwatch.GetTimestamp()), closed.Token)
-                    .ConfigureAwait(false);
+                while (await from.ReadAsync(buffer, closed.Token).ConfigureAwait(false) is > 0 and var length)
+                {
+                    await chunks
+                        .Writer.WriteAsync((buffer[..length], Stopwatch.GetTimestamp()), closed.Token)
+                        .ConfigureAwait(false);
+                }
+            }
+            finally
+            {
+                _ = chunks.Writer.TryComplete();
             }
         }
 
@@ -118,9 +134,8 @@ internal sealed class PeerProxy : IDisposable
         {
             await foreach (var (bytes, received) in chunks.Reader.ReadAllAsync(closed.Token).ConfigureAwait(false))
             {
-                while (_node.HoldsBack(received) || caller?.HoldsBack(received) == true)
+                while (_holdsBack(caller, received))
                 {
-                    _cluster.ThrowIfDisposed();
                     await Task.Delay(_pause, closed.Token).ConfigureAwait(false);
                 }
 

@@ -173,13 +173,9 @@ public sealed class TestClusterNode
     /// <inheritdoc/>
     public override string ToString() => Id;
 
-    /// <summary>Whether data from or to this node, which a proxy received at this timestamp, must still wait.</summary>
-    internal bool HoldsBack(long received) =>
-        _isIsolated || Stopwatch.GetElapsedTime(received).Ticks < Volatile.Read(ref _delayTicks);
-
     internal void Start()
     {
-        _proxy = _proxiedPort is { } port ? PeerProxy.Start(_cluster, this, port) : null;
+        _proxy = _proxiedPort is { } port ? PeerProxy.Start(port, IsHeldBack) : null;
         var process = new Process { StartInfo = _start };
         process.OutputDataReceived += RecordLine;
         process.ErrorDataReceived += RecordLine;
@@ -200,6 +196,16 @@ public sealed class TestClusterNode
     }
 
     private static bool IsOption(string variable) => variable.StartsWith("RAFT_", StringComparison.OrdinalIgnoreCase);
+
+    /// <inheritdoc cref="PeerProxy.HoldsBack"/>
+    private bool IsHeldBack(string caller, long received)
+    {
+        _cluster.ThrowIfDisposed();
+        return _cluster.Nodes.Any(node => (node == this || node.Id == caller) && node.Delays(received));
+    }
+
+    private bool Delays(long received) =>
+        _isIsolated || Stopwatch.GetElapsedTime(received).Ticks < Volatile.Read(ref _delayTicks);
 
     private void RequireProxy()
     {
