@@ -33,22 +33,19 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         socket.Timer = timer;
         stream.Write(HeadOf(request));
         // With "Expect: 100-continue", wait for the node's approval before sending the body.
-        var response = request.Headers.ExpectContinue == true ? ReadResponse() : null;
-        if (response is { StatusCode: not HttpStatusCode.Continue })
+        if (request.Headers.ExpectContinue == true && ReadUntilContinue() is { } rejection)
         {
-            // The node rejected the request but may still expect its body, so the connection can't be reused.
+            // The node may still expect the body, so the connection can't be reused.
             _mustClose = true;
-            return response;
+            return rejection;
         }
 
         request.Content?.CopyTo(stream, context: null, timer.Token);
-
-        // Skip interim (1xx) responses.
+        HttpResponseMessage? response;
         do
         {
-            response?.Dispose();
-            response = ReadResponse();
-        } while (response.StatusCode < HttpStatusCode.OK);
+            response = ReadUntilContinue();
+        } while (response is null);
 
         socket.Timer = null;
         return response;
@@ -83,6 +80,30 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
             foreach (var (name, values) in headers)
             {
                 _ = head.Append(name).Append(": ").Append(values.ToString()).Append("\r\n");
+            }
+        }
+    }
+
+    /// <summary>
+    /// Returns the final response, or null at "100 Continue". It skips other interim (1xx) responses, which a proxy may
+    /// send at any time.
+    /// </summary>
+    private HttpResponseMessage? ReadUntilContinue()
+    {
+        while (true)
+        {
+            var response = ReadResponse();
+            if (response.StatusCode >= HttpStatusCode.OK)
+            {
+                return response;
+            }
+
+            using (response)
+            {
+                if (response.StatusCode is HttpStatusCode.Continue)
+                {
+                    return null;
+                }
             }
         }
     }
@@ -181,7 +202,11 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         {
             if (next < 0 || line.Length > MaxHeaderBytes)
             {
-                throw new IOException("The response ended prematurely.");
+                throw new IOException(
+                    next < 0
+                        ? "The response ended prematurely."
+                        : $"A line of the response exceeds {MaxHeaderBytes >> 10} KiB."
+                );
             }
 
             _ = line.Append((char)next);

@@ -1,3 +1,6 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using RaftCluster.Client;
 using RaftCluster.Tests.Integrations;
@@ -26,7 +29,7 @@ public sealed class BlockingCallTests : NodeTests
     [Fact]
     public void Rejection_and_a_dead_endpoint_need_no_other_thread()
     {
-        using var closed = new System.Net.Sockets.TcpListener(System.Net.IPAddress.Loopback, 0);
+        using var closed = new TcpListener(IPAddress.Loopback, 0);
         closed.Start();
         var dead = new Uri($"http://{closed.LocalEndpoint}");
         closed.Stop();
@@ -38,6 +41,37 @@ public sealed class BlockingCallTests : NodeTests
 
         Assert.Equal("too-large", tooLarge.Code);
         Assert.Null(OnThisThread(() => client.GetAsync("a", null, Cancellation)).Row);
+    }
+
+    [Fact]
+    public async Task Interim_responses_of_a_proxy_do_not_end_a_large_write()
+    {
+        const int Length = 900_000;
+        using var proxy = new TcpListener(IPAddress.Loopback, 0);
+        proxy.Start();
+        using var client = new RaftClusterClient(
+            ClientOptions with
+            {
+                Endpoints = [new($"http://{proxy.LocalEndpoint}")],
+            }
+        );
+        var write = Task.Run(
+            () => OnThisThread(() => client.PutAsync("a", new byte[Length], null, Cancellation)),
+            Cancellation
+        );
+        using var connection = await proxy.AcceptTcpClientAsync(Cancellation);
+        using var request = new StreamReader(connection.GetStream(), Encoding.Latin1);
+        while (await request.ReadLineAsync(Cancellation) is { Length: > 0 }) { }
+
+        await SendAsync("HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 100 Continue\r\n\r\n");
+
+        Assert.Equal(Length, await request.ReadBlockAsync(new char[Length], Cancellation));
+        await SendAsync("HTTP/1.1 102 Processing\r\n\r\nHTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n");
+        var rejection = await Assert.ThrowsAnyAsync<RaftClusterException>(() => write);
+        Assert.Contains("403", rejection.Message, StringComparison.Ordinal);
+
+        ValueTask SendAsync(string text) =>
+            connection.GetStream().WriteAsync(Encoding.Latin1.GetBytes(text), Cancellation);
     }
 
     [Fact]
