@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
@@ -11,7 +12,10 @@ namespace RaftCluster.Client;
 [RequiresDynamicCode(WebJson.UsesReflection)]
 internal static class LossyCollections
 {
-    private const BindingFlags Declared = BindingFlags.Instance | BindingFlags.Public | BindingFlags.DeclaredOnly;
+    private const BindingFlags OwnPublic = ReadOnlyMembers.Declared & ~BindingFlags.NonPublic;
+
+    /// <summary>A member of each collection type that JSON would lose; null for none. Every write asks.</summary>
+    private static readonly ConcurrentDictionary<Type, string?> _lostMembers = new();
 
     /// <summary>Checks a declared collection now, and each class that takes its place when that is written.</summary>
     internal static void Reject(JsonTypeInfo collection)
@@ -37,22 +41,25 @@ internal static class LossyCollections
 
     private static void RejectOwnData(Type type)
     {
-        if (!IsOfLibrary(type) && WithBases(type).SelectMany(DataOf).FirstOrDefault() is { } lost)
+        if (_lostMembers.GetOrAdd(type, FindLostMember) is { } lost)
         {
             throw new NotSupportedException(
-                $"{type.Name} is a collection, so only its elements are stored, and not its property {lost.Name}. "
+                $"{type.Name} is a collection, so only its elements are stored, and not its property {lost}. "
                     + "Keep the elements in a property of a plain class, or mark that property [JsonIgnore]."
             );
         }
     }
 
+    private static string? FindLostMember(Type type) =>
+        IsOfLibrary(type) ? null : WithBases(type).SelectMany(DataOf).FirstOrDefault()?.Name;
+
     // The public fields of an iterator are the compiler's.
     private static IEnumerable<System.Reflection.MemberInfo> DataOf(Type type) =>
         IsOfLibrary(type) || type.IsDefined(typeof(CompilerGeneratedAttribute))
             ? []
-            : type.GetProperties(Declared)
+            : type.GetProperties(OwnPublic)
                 .Where(HoldsData)
-                .Concat<System.Reflection.MemberInfo>(type.GetFields(Declared))
+                .Concat<System.Reflection.MemberInfo>(type.GetFields(OwnPublic))
                 .Where(static one =>
                     one.GetCustomAttribute<JsonIgnoreAttribute>() is not { Condition: JsonIgnoreCondition.Always }
                 );

@@ -16,7 +16,7 @@ namespace RaftCluster.Client;
 [RequiresDynamicCode(WebJson.UsesReflection)]
 internal static class ReadOnlyMembers
 {
-    private const BindingFlags Declared =
+    internal const BindingFlags Declared =
         BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.DeclaredOnly;
 
     /// <summary>Null for a member that needs none, such as a computed property.</summary>
