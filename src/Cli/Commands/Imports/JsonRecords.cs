@@ -10,7 +10,14 @@ namespace RaftCluster.Cli;
 /// <param name="Line">The line on which it begins, from 1.</param>
 /// <param name="Container">The JSON container that holds it.</param>
 /// <param name="Element">Its number among the file's objects, from 1; null if it is not in an array.</param>
-internal readonly record struct JsonRecord(JsonElement Value, long Line, RecordContainer Container, long? Element);
+/// <param name="Error">Why nodes would reject the object as a row's value; null if they would not, or in an export.</param>
+internal readonly record struct JsonRecord(
+    JsonElement Value,
+    long Line,
+    RecordContainer Container,
+    long? Element,
+    string? Error
+);
 
 internal enum RecordContainer
 {
@@ -37,6 +44,19 @@ internal sealed class JsonRecords(Stream file, ExportedFields? export)
 
     /// <summary>It fits the longest key and value, even if each of their bytes is escaped.</summary>
     private const int MaxRecordBytes = 48 << 20;
+
+    private static readonly JsonDocumentOptions _lenient = new()
+    {
+        AllowTrailingCommas = true,
+        CommentHandling = JsonCommentHandling.Skip,
+    };
+
+    // Nodes reject such rows too, but only after the rows before them are written.
+    private static readonly JsonDocumentOptions _strict = _lenient with
+    {
+        AllowDuplicateProperties = false,
+        MaxDepth = 48,
+    };
 
     // The arrays and responses that are open at the current position, the innermost on top.
     private readonly Stack<Within> _within = new();
@@ -229,7 +249,7 @@ internal sealed class JsonRecords(Stream file, ExportedFields? export)
     {
         var begin = (int)reader.TokenStartIndex;
         var line = LineOf(reader);
-        if (!JsonElement.TryParseValue(ref reader, out var value))
+        if (!reader.TrySkip())
         {
             return (false, null);
         }
@@ -242,7 +262,29 @@ internal sealed class JsonRecords(Stream file, ExportedFields? export)
 
         var container = _within.TryPeek(out var within) ? ContainerOf(within) : RecordContainer.File;
         _objects++;
-        return (true, new JsonRecord(value!.Value, line, container, _within.Count > 0 ? _objects : null));
+        var (value, error) = export is null ? ParseRow(bytes) : (JsonElement.Parse(bytes, _lenient), null);
+        return (true, new JsonRecord(value, line, container, _within.Count > 0 ? _objects : null, error));
+    }
+
+    /// <summary>Parses an object that becomes a row's value. A rejected one is parsed again, for its key.</summary>
+    private static (JsonElement Value, string? Error) ParseRow(ReadOnlySpan<byte> bytes)
+    {
+        try
+        {
+            return (JsonElement.Parse(bytes, _strict), null);
+        }
+        catch (Exception rejected) when (rejected is JsonException or InvalidOperationException)
+        {
+            // Only the error about nesting has a position.
+            var error = rejected switch
+            {
+                InvalidOperationException => ImportReader.UnpairedSurrogate,
+                JsonException { LineNumber: null } =>
+                    $"it has a field name twice in one object: remove or rename one. {rejected.Message}",
+                _ => $"it has more than {_strict.MaxDepth} levels of objects and arrays: flatten it",
+            };
+            return (JsonElement.Parse(bytes, _lenient), error);
+        }
     }
 
     private static RecordContainer ContainerOf(Within within) =>

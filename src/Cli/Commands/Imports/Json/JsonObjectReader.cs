@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using RaftCluster.Client;
@@ -22,15 +21,6 @@ internal sealed class JsonObjectReader(
     bool isChecked
 ) : IImportReader
 {
-    // Nodes reject such rows too, but only after the rows before them are written.
-    private static readonly JsonDocumentOptions _strict = new()
-    {
-        AllowDuplicateProperties = false,
-        MaxDepth = 48,
-        AllowTrailingCommas = true,
-        CommentHandling = JsonCommentHandling.Skip,
-    };
-
     private readonly Dictionary<string, Column>? _columns = table.Columns?.ToDictionary(static column => column.Name);
     private readonly Column[] _required =
     [
@@ -133,23 +123,12 @@ internal sealed class JsonObjectReader(
             var cells = new string?[_keyNames.Length];
             var keyError = ReadKey(record.Value, cells);
             row = row with { Key = keys.Next(cells) };
-            JsonDocument.Parse(JsonMarshal.GetRawUtf8Value(record.Value).ToArray(), _strict).Dispose();
-            if ((keyError ?? Write(record.Value, json)) is { } error)
+            if ((record.Error ?? keyError ?? Write(record.Value, json)) is { } error)
             {
                 return row with { Error = error };
             }
 
             return keys.Checked(row with { Value = buffer.WrittenSpan.ToArray() });
-        }
-        catch (JsonException rejected)
-        {
-            // Only the error about nesting has a position.
-            return row with
-            {
-                Error = rejected.LineNumber is null
-                    ? $"it has a field name twice in one object: remove or rename one. {rejected.Message}"
-                    : $"it has more than {_strict.MaxDepth} levels of objects and arrays: flatten it",
-            };
         }
         catch (InvalidOperationException)
         {
