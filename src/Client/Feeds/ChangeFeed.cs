@@ -79,13 +79,8 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
             var endpoint = reader?.Address ?? _dispatcher.Selector.Choose(prefersLeader: false);
             // Once Next is set, the snapshot is complete, and there is nothing of it to resume.
             resume = Next is null ? resume : null;
-            var (feed, failed) = await FeedConnection.OpenAsync(
-                _dispatcher,
-                endpoint,
-                _query.Target(Next ?? _query.From, resume),
-                _history,
-                cancellationToken
-            );
+            var request = new FeedRequest(_dispatcher, endpoint, _query.Target(Next ?? _query.From, resume));
+            var (feed, failed) = await request.OpenAsync(_history, cancellationToken);
             if (resume is not null && RejectsResume(failed))
             {
                 // Request the snapshot again from its start.
