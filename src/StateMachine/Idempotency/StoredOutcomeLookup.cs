@@ -2,7 +2,14 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine.Idempotency;
 
-/// <summary>Looks up stored outcomes in a read view, without proposing an entry.</summary>
+/// <summary>
+/// Finds out in a read view, without proposing an entry, whether a request with an idempotency key was applied before.
+/// </summary>
+/// <remarks>
+/// This cluster keeps the outcome of each such request under its key. If the request has written rows that other sites
+/// share, the outcome is <i>shared</i>: those sites get it as a <see cref="Receipt"/>. So a retry that a failover sends
+/// to another site is recognized there too. <see cref="FailoverWindow"/> says which requests may be such retries.
+/// </remarks>
 public static class StoredOutcomeLookup
 {
     /// <summary>
@@ -24,18 +31,25 @@ public static class StoredOutcomeLookup
         failovers.MayCover(options.Attempt, stateVersion)
         && Receipt.Find(options, failovers, key => Find(rows, key)) is not null;
 
-    /// <summary>The outcome that applying a <see cref="KeyProbe"/> would have; null if the key is new.</summary>
+    /// <summary>
+    /// The outcome that applying a <see cref="KeyProbe"/> would have: the replay of an earlier attempt, or a rejection
+    /// if another request has used the key. Null if the key is new.
+    /// </summary>
     public static Outcome? FindReplay(this IRowReader rows, IdempotencyOptions options, int stateVersion)
     {
         var stored = Find(rows, options);
-        var first = stored?.RequestHash == options.RequestHash ? stored.Outcome : null;
+        var localAttempt = stored?.RequestHash == options.RequestHash ? stored : null;
+        var original = localAttempt?.Outcome;
+
+        // A local attempt that has written shared rows is final. Any other may have changed nothing, and been followed
+        // by one that another site has applied. So that site's receipt comes first.
         var failovers = FailoverWindow.Read(rows);
-        if ((first is null || !stored!.IsShared) && failovers.MayCover(options.Attempt, stateVersion))
+        if (localAttempt is not { IsShared: true } && failovers.MayCover(options.Attempt, stateVersion))
         {
-            first = Receipt.Find(options, failovers, key => Find(rows, key)) ?? first;
+            original = Receipt.Find(options, failovers, key => Find(rows, key)) ?? original;
         }
 
-        return first is not null ? new Outcome.Replayed(rows.Position.Revision, first)
+        return original is not null ? new Outcome.Replayed(rows.Position.Revision, original)
             : stored is not null ? new Outcome.KeyReused(rows.Position.Revision)
             : null;
     }
