@@ -26,6 +26,7 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// </remarks>
 internal sealed class ReplicaBackup : IReplicaRows
 {
+    /// <summary>A temporary file up to this size is written even if the disk is low on space.</summary>
     private const long BytesAllowedOnLowDisk = 1 << 20;
 
     private const int FileBufferBytes = 128 << 10;
@@ -46,11 +47,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     /// </summary>
     private readonly bool _acceptsMinority;
 
-    /// <summary>
-    /// A task for each voter, with its responses to one ping for each of <see cref="_tables"/>; null if it did not
-    /// respond. Each response has the voter's time, and says whether its replica of that table may have lost writes.
-    /// </summary>
-    private readonly Task<ReplicaResponse[]?>[] _pings;
+    private readonly VoterPings _pings;
 
     private ReplicaBackup(
         LeaderlessServices services,
@@ -65,21 +62,16 @@ internal sealed class ReplicaBackup : IReplicaRows
         _tables = tables;
         _acceptsMinority = acceptsMinority;
         _server = server;
-        var pings = Array.ConvertAll(tables, table => ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created));
-        _pings =
-            tables.Length == 0
-                ? []
-                :
-                [
-                    .. services.Gossip.Membership.Nodes.Select(node =>
-                        server.RequestAsync(node, pings, CancellationToken.None, PeerChannel.CopyReads)
-                    ),
-                ];
+        _pings = new VoterPings(services.Gossip.Membership, server, tables);
     }
 
     /// <summary>The ids of the tables. A table's id is the revision that created it.</summary>
     public ImmutableArray<long> Tables => [.. _tables.Select(table => table.Created)];
 
+    /// <summary>
+    /// In a local backup, the tables of which too few replicas have responded. Otherwise it is the default, and not an
+    /// empty list, because a restore recognizes a local backup by that list.
+    /// </summary>
     public ImmutableArray<string> IncompleteTables =>
         _acceptsMinority ? [.. _incomplete.Keys.Order(StringComparer.Ordinal)] : default(ImmutableArray<string>);
 
@@ -115,7 +107,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         var backup = new ReplicaBackup(services, pages, server, tables, acceptsMinority: isLocal);
         if (isLocal)
         {
-            await Task.WhenAny(Task.WhenAll(backup._pings), Task.Delay(_localPingWait, services.Time, stop));
+            await Task.WhenAny(backup._pings.WhenAllEnded(), Task.Delay(_localPingWait, services.Time, stop));
         }
 
         var errors = new List<string?>();
@@ -129,6 +121,7 @@ internal sealed class ReplicaBackup : IReplicaRows
             return backup;
         }
 
+        // The caller may settle for a partial backup, of the tables that have passed the check.
         Table[] available = [.. tables.Where((_, index) => errors[index] is null)];
         throw new MissingReplicasException(
             firstError,
@@ -137,15 +130,15 @@ internal sealed class ReplicaBackup : IReplicaRows
                     .Where((_, index) => errors[index] is not null)
                     .Select(table => new MissingTable(table.Created, table.Name)),
             ],
-            () => new ReplicaBackup(services, pages, server, available, isLocal)
+            readOthers: () => new ReplicaBackup(services, pages, server, available, isLocal)
         );
     }
 
     /// <summary>Reads and encodes the rows, a page at a time. A page is valid until the next is requested.</summary>
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync([EnumeratorCancellation] CancellationToken stop)
     {
-        var responses = await Task.WhenAll(_pings).WaitAsync(stop);
-        var now = SlowestClockOf(responses);
+        // Rows expire by the slowest clock, so that a fast one removes no row from the backup.
+        var now = await _pings.SlowestClockAsync(stop);
         var output = new ArrayBufferWriter<byte>();
         foreach (var (tableIndex, table) in _tables.Index())
         {
@@ -207,18 +200,6 @@ internal sealed class ReplicaBackup : IReplicaRows
     }
 
     /// <summary>
-    /// The time by which rows count as expired: that of the slowest voter, so that a fast clock removes no row from the
-    /// backup. Without any response it is 0, so no row counts as expired.
-    /// </summary>
-    private static long SlowestClockOf(ReplicaResponse[]?[] pingsOfVoters) =>
-        pingsOfVoters
-            .OfType<ReplicaResponse[]>()
-            // Each of a voter's responses has its time, so the first will do.
-            .Select(replies => PingReply.Of(replies[0]).Time)
-            .DefaultIfEmpty()
-            .Min();
-
-    /// <summary>
     /// Whether a record goes into the backup: it has a live version, or it can't be read and is kept as it is.
     /// </summary>
     private static bool BelongsInBackup(byte[] record, long now) =>
@@ -240,15 +221,17 @@ internal sealed class ReplicaBackup : IReplicaRows
     }
 
     /// <summary>
-    /// Half of the owners have every write that a majority has acknowledged. A higher w does not lower that number,
-    /// because earlier writes may have had another. With a lower w or sloppy writes, nothing short of all members is
-    /// certain, and the backup settles for a majority.
+    /// If a table's writes wait for a majority of a partition's owners, any half of them, rounded up, includes one that
+    /// has each write. A higher w does not lower that number, because earlier writes may have had another w. If writes
+    /// wait for fewer, or are sloppy, only a read of all members is certain, and the backup settles for a majority.
     /// </summary>
-    private static int OwnersNeededFor(Table table) =>
-        table.Definition.Leaderless is { Sloppy: false } settings
-        && (settings.W is null or RowOptions.Majority or RowOptions.All || settings.W > settings.N / 2)
-            ? RowOptions.Half
-            : RowOptions.Majority;
+    private static int OwnersNeededFor(Table table)
+    {
+        var writesReachMajority =
+            table.Definition.Leaderless is { Sloppy: false } settings
+            && (settings.W is null or RowOptions.Majority or RowOptions.All || settings.W > settings.N / 2);
+        return writesReachMajority ? RowOptions.Half : RowOptions.Majority;
+    }
 
     /// <summary>Reads the first page of a range from every replica that responds. Throws if too few do.</summary>
     private Task<ReplicaPage> ReadPageAsync(int tableIndex, StorageKeyRange range, CancellationToken stop)
@@ -256,7 +239,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         var table = _tables[tableIndex];
         return Partitions.IsPlaced(table)
             ? ReadPlacedAsync(table, range, SloppyReadOf(RowOptions.All), stop)
-            : ReadFromVotersAsync(table, range, CountUsableReplicas(tableIndex), stop);
+            : ReadFromVotersAsync(table, range, _pings.CountUsableReplicas(tableIndex), stop);
     }
 
     /// <summary>The options of a read that asks this many replicas, but makes do with fewer (a sloppy read).</summary>
@@ -268,12 +251,12 @@ internal sealed class ReplicaBackup : IReplicaRows
     /// </summary>
     private async Task CheckVotersAsync(int tableIndex, CancellationToken stop)
     {
-        while (PendingPings() is { Length: > 0 } pending && !HasEnoughReplicas(tableIndex))
+        while (_pings.Pending() is { Length: > 0 } pending && !HasEnoughReplicas(tableIndex))
         {
             await Task.WhenAny(pending).WaitAsync(stop);
         }
 
-        ThrowIfTooFew(_tables[tableIndex], CountUsableReplicas(tableIndex));
+        ThrowIfTooFew(_tables[tableIndex], _pings.CountUsableReplicas(tableIndex));
     }
 
     /// <summary>Reads a page of a table that all voters store, merged from all replicas that respond.</summary>
@@ -284,11 +267,13 @@ internal sealed class ReplicaBackup : IReplicaRows
         CancellationToken stop
     )
     {
-        // Ask every usable replica, so that the backup also has the rows that only one of them has. The voters may have
-        // changed since they were pinged, so limit the count to what is valid now.
-        // A read of fewer than a majority would ignore a voter that has joined recently, even if no other is left.
+        // Ask every usable replica, so that the backup also has the rows that only one of them has. But ask for at
+        // least a majority: a smaller read does not trust a new voter's replica, which may be the only one left.
         var members = _services.Gossip.Membership;
-        var options = SloppyReadOf(Math.Min(Math.Max(usableReplicas, members.Majority), members.Nodes.Length));
+        var wanted = Math.Max(usableReplicas, members.Majority);
+
+        // Voters may have been removed since the pings, and a read of more replicas than exist is rejected.
+        var options = SloppyReadOf(Math.Min(wanted, members.Nodes.Length));
 
         // The read's own error is ignored, because ThrowIfTooFew decides how many replicas are enough.
         var (replicaPages, _) = await _pages.ReadFromQuorumAsync(table, range, options, reservation: null, stop);
@@ -373,19 +358,8 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
     }
 
-    /// <summary>
-    /// How many voters have responded to the pings so far, and have lost no writes of the table with this index in
-    /// <see cref="_tables"/>.
-    /// </summary>
-    private int CountUsableReplicas(int tableIndex) =>
-        _pings.Count(ping =>
-            ping is { IsCompletedSuccessfully: true, Result: { } replies }
-            && replies[tableIndex].Completeness != Completeness.Incomplete
-        );
-
-    private Task<ReplicaResponse[]?>[] PendingPings() => Array.FindAll(_pings, ping => !ping.IsCompleted);
-
-    private bool HasEnoughReplicas(int tableIndex) => _acceptsMinority || IsMajority(CountUsableReplicas(tableIndex));
+    private bool HasEnoughReplicas(int tableIndex) =>
+        _acceptsMinority || IsMajority(_pings.CountUsableReplicas(tableIndex));
 
     private bool IsMajority(int replicas) => replicas >= _services.Gossip.Membership.Majority;
 
