@@ -35,10 +35,6 @@ public readonly record struct Precondition(PreconditionKind Kind, ImmutableArray
     public static Precondition RevisionIn(params ReadOnlySpan<long> revisions) =>
         new(PreconditionKind.RevisionIn, [.. revisions]);
 
-    /// <summary>Accepts a row whose last change was at none of <paramref name="revisions"/>, or no row.</summary>
-    public static Precondition RevisionNotIn(params ReadOnlySpan<long> revisions) =>
-        new(PreconditionKind.RevisionNotIn, [.. revisions]);
-
     /// <summary>Whether a row may be changed.</summary>
     /// <param name="revision">The revision of the row's last change; 0 when there is no row.</param>
     public bool Accepts(long revision) =>

@@ -6,9 +6,6 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 public readonly record struct RequestId(ulong High, ulong Low)
 {
-    /// <summary>The empty id, which no waiting caller has.</summary>
-    public static RequestId None => default;
-
     /// <summary>Takes the id from a <see cref="Guid"/>'s 128 bits.</summary>
     /// <param name="id">A random (version 4) or time-ordered (version 7) id.</param>
     public static RequestId From(Guid id)

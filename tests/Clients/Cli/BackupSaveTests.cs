@@ -81,7 +81,7 @@ public sealed class BackupSaveTests : IDisposable
         check.SetException(new IOException("a block can't be read"));
 
         Assert.True(await saving == ExitCodes.Ok, prompt.Error);
-        using var reader = BackupReader.Open(File);
+        using var reader = BackupReader.Open(BackupInput.OpenFile(File), File);
         reader.ReadFiles(_ => Stream.Null);
         Assert.Equal(("n1", true), (reader.Header.Node, reader.IsAtEnd));
     }
@@ -227,7 +227,7 @@ public sealed class BackupSaveTests : IDisposable
         Assert.Contains("already exists", prompt.Error, StringComparison.Ordinal);
         Assert.Equal("mine", await System.IO.File.ReadAllTextAsync(File, TestContext.Current.CancellationToken));
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("backup", "save", File, "--force"));
-        using var reader = BackupReader.Open(File);
+        using var reader = BackupReader.Open(BackupInput.OpenFile(File), File);
         Assert.Equal("n1", reader.Header.Node);
     }
 

@@ -6,6 +6,7 @@ using Google.Protobuf.Reflection;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Node.Platform.Rpc;
+using RaftCluster.Tests.Node.Features.Etcd;
 
 namespace RaftCluster.Tests.EndToEnd.Sweep;
 
@@ -52,7 +53,7 @@ internal sealed class EtcdCall : Call
     public override Reply Decode(HttpResponseMessage response, byte[]? body)
     {
         var status = body is null ? EtcdStatus.Ok : GrpcStream.ReadStatus(response);
-        var message = _response?.Parser.ParseFrom(GrpcFrames.Unframe(body).Span);
+        var message = _response?.Parser.ParseFrom(EtcdClient.Unframe(body).Span);
         return new Reply(
             status == EtcdStatus.Ok,
             $"{status.Code} {status.Text}",

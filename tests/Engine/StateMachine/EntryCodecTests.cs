@@ -13,7 +13,7 @@ public sealed class EntryCodecTests
             Put("k\0\u00ff", "", Precondition.RevisionIn(1, long.MaxValue), table: "users"),
             Put("a", "b", Precondition.Exists),
             Delete("key"),
-            Delete("other", Precondition.RevisionNotIn(7)),
+            Delete("other", new Precondition(PreconditionKind.RevisionNotIn, [7])),
             Delete("x", Precondition.Absent),
             DeleteRange("a", "b"),
             DeleteRange("", ""),
@@ -151,9 +151,9 @@ public sealed class EntryCodecTests
     public void Malformed_transaction_is_not_composed_into_an_entry()
     {
         Assert.Throws<ExpectationException>(() =>
-            EntryCodec.ComposeEntry(RequestId.None, 1, new byte[] { 1, 0, 0, 0 })
+            EntryCodec.ComposeEntry(default(RequestId), 1, new byte[] { 1, 0, 0, 0 })
         );
-        Assert.Throws<ExpectationException>(() => EntryCodec.ComposeEntry(RequestId.None, -1));
+        Assert.Throws<ExpectationException>(() => EntryCodec.ComposeEntry(default(RequestId), -1));
     }
 
     [Fact]

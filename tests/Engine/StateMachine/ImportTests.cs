@@ -76,7 +76,7 @@ public sealed class ImportTests : IDisposable
         var changes = Transaction.Of(Change("a", 7) with { Lease = 9 }, Change("b", 0, begins: false));
         Golden.Matches(
             "entry-5-import",
-            EntryCodec.ComposeEntry(RequestId.None, 1, EntryCodec.EncodeTransaction(changes))
+            EntryCodec.ComposeEntry(default(RequestId), 1, EntryCodec.EncodeTransaction(changes))
         );
 
         Assert.True(EntryCodec.ReadTransactions(Golden.Read("entry-5-import")).Next(out var read));
@@ -94,7 +94,7 @@ public sealed class ImportTests : IDisposable
         _store.Apply(
             _store.Applied.Index + 1,
             1,
-            EntryCodec.ComposeEntry(RequestId.None, 1, EntryCodec.EncodeTransaction(Transaction.Of(operations)))
+            EntryCodec.ComposeEntry(default(RequestId), 1, EntryCodec.EncodeTransaction(Transaction.Of(operations)))
         )[0];
 
     private List<string> Rows(long revision)

@@ -109,7 +109,12 @@ public sealed class RowStoreModelTests
             (1, Gen.Const(Precondition.Exists)),
             (1, Gen.Const(Precondition.Absent)),
             (2, Gen.Long[1, 400].Array[1, 40].Select(revisions => Precondition.RevisionIn(revisions))),
-            (1, Gen.Long[1, 400].Array[1, 40].Select(revisions => Precondition.RevisionNotIn(revisions)))
+            (
+                1,
+                Gen.Long[1, 400]
+                    .Array[1, 40]
+                    .Select(revisions => new Precondition(PreconditionKind.RevisionNotIn, [.. revisions]))
+            )
         );
 
     private static void Run(Step[] steps)

@@ -23,7 +23,7 @@ public sealed class TransactionCodecTests
                 Condition.OnValue("kv", Bytes("\0\u00ff"), Comparison.Greater, Bytes("value")),
                 Condition.OnColumn("users", Bytes("a"), "näme", Comparison.GreaterOrEqual, Bytes("{\"a\":1.50}")),
                 Condition.From("kv", Bytes("a"), Precondition.RevisionIn(1, 2))!,
-                Condition.From("kv", Bytes("a"), Precondition.RevisionNotIn())!,
+                Condition.From("kv", Bytes("a"), new Precondition(PreconditionKind.RevisionNotIn, []))!,
                 Condition.OnColumn("users", Bytes("a"), "n", Comparison.Less, Bytes("1"), Bytes("0.50")),
             ],
             [

@@ -129,9 +129,9 @@ public abstract partial class TransactionConformance
                 Precondition.RevisionIn(2),
                 Precondition.RevisionIn(1, 3),
                 Precondition.RevisionIn(),
-                Precondition.RevisionNotIn(2),
-                Precondition.RevisionNotIn(1),
-                Precondition.RevisionNotIn(),
+                new Precondition(PreconditionKind.RevisionNotIn, [2]),
+                new Precondition(PreconditionKind.RevisionNotIn, [1]),
+                new Precondition(PreconditionKind.RevisionNotIn, []),
             }
         )
         {

@@ -97,7 +97,7 @@ public sealed class LogToolTests : IDisposable
         var key = "a"u8.ToArray();
         await WriteAsync(
             EntryCodec.ComposeEntry(
-                RequestId.None,
+                default(RequestId),
                 1,
                 EntryCodec.EncodeInEnvelope(
                     new IdempotencyOptions("once", 255, 60_000, 10),

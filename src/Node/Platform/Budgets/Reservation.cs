@@ -38,9 +38,6 @@ internal sealed class Reservation(MemoryBudget pool, string? owner) : IDisposabl
     public bool TryResize(long amount, Admission admission = Admission.Strict) =>
         amount == Amount || pool.TryResize(this, amount, admission);
 
-    /// <summary>Adds to its size.</summary>
-    public bool TryGrow(long more, Admission admission = Admission.Strict) => TryResize(Amount + more, admission);
-
     /// <summary>Sets its size, even beyond the budget: for shrinking, and for what is in memory already.</summary>
     public void Resize(long amount) => _ = TryResize(amount, Admission.Always);
 

@@ -64,7 +64,7 @@ public sealed class LargeAnswerTests : IAsyncLifetime
         Assert.Equal((5, 6, true, "a5"), (held.Kvs.Count, held.Count, held.More, held.Kvs[0].Key.ToStringUtf8()));
         Assert.True(held.Equals(GatewayJson.Parse(json.Text, RangeResponse.Descriptor)));
         await Eventually.HoldsAsync("the answer gave its room back", () => Pool.Used == others.Amount);
-        Assert.True(others.TryGrow(5 * MiB));
+        Assert.True(others.TryResize(others.Amount + (5 * MiB)));
         Assert.True(held.Equals(await _client.CallAsync<RangeResponse>("KV/Range", request)));
     }
 

@@ -77,7 +77,7 @@ public sealed class RevisionRaiseTests : IDisposable
             // As after a kill: the log has the note, and the rows don't.
             await using var lost = await NodeStorage.OpenAsync(Data, LostCluster.Members);
             var note = EntryCodec.ComposeEntry(
-                RequestId.None,
+                default(RequestId),
                 1,
                 EntryCodec.EncodeTransaction(Notes.RecordEtcdClients)
             );

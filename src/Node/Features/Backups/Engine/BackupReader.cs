@@ -52,12 +52,9 @@ internal sealed class BackupReader : IDisposable
     /// </summary>
     public DateTimeOffset? LeaderlessReadAt { get; private set; }
 
-    /// <summary>Opens a local backup that is not encrypted.</summary>
+    /// <summary>Reads the header of a backup, and takes ownership of the stream.</summary>
     /// <exception cref="BackupException">The file is not a backup, is damaged, or is from a newer version.</exception>
     /// <exception cref="IOException">It can't be read.</exception>
-    public static BackupReader Open(string path) => Open(BackupInput.OpenFile(path), path);
-
-    /// <summary>Reads the header of a backup, and takes ownership of the stream.</summary>
     public static BackupReader Open(Stream source, string name)
     {
         var reader = new BackupReader(source, name);

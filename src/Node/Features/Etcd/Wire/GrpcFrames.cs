@@ -176,14 +176,6 @@ internal static class GrpcFrames
         return frame;
     }
 
-    /// <summary>The first message of a body, without its prefix; empty when it has no complete one.</summary>
-    public static ReadOnlyMemory<byte> Unframe(ReadOnlyMemory<byte> body) =>
-        body.Length >= PrefixLength
-        && BinaryPrimitives.ReadUInt32BigEndian(body.Span[1..]) is var length
-        && length <= body.Length - PrefixLength
-            ? body.Slice(PrefixLength, (int)length)
-            : default;
-
     private static readonly EtcdStatus _truncated = new(StatusCode.Internal, "grpc: the stream ended within a message");
 
     /// <summary>Waits for the rest of a message whose memory is reserved, for as long as bytes arrive.</summary>

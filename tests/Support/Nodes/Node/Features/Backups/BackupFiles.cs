@@ -86,14 +86,14 @@ internal static class BackupFiles
     public static void Unpack(string file, string folder)
     {
         Directory.CreateDirectory(folder);
-        using var reader = BackupReader.Open(file);
+        using var reader = BackupReader.Open(BackupInput.OpenFile(file), file);
         reader.ReadFiles(each => File.Create(Path.Combine(folder, each.Name)));
     }
 
     /// <summary>Applies an increment to a store's folder.</summary>
     public static AppliedPosition Replay(string file, string folder, long upTo = long.MaxValue)
     {
-        using var reader = BackupReader.Open(file);
+        using var reader = BackupReader.Open(BackupInput.OpenFile(file), file);
         using var replay = HistoryReplay.Open(folder);
         new IncrementReplay(reader, replay, new RestoreTarget(upTo)).Run();
         replay.Flush();

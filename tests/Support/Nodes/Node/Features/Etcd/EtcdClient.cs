@@ -15,6 +15,14 @@ internal sealed class EtcdClient(HttpClient http, params (string Name, string Va
     public EtcdClient(TestNode node, params (string Name, string Value)[] metadata)
         : this(node.Http2, metadata) { }
 
+    /// <summary>The first message of a body, without its prefix; empty when it has no complete one.</summary>
+    public static ReadOnlyMemory<byte> Unframe(ReadOnlyMemory<byte> body) =>
+        body.Length >= GrpcFrames.PrefixLength
+        && BinaryPrimitives.ReadUInt32BigEndian(body.Span[1..]) is var length
+        && length <= body.Length - GrpcFrames.PrefixLength
+            ? body.Slice(GrpcFrames.PrefixLength, (int)length)
+            : default;
+
     /// <summary>Speaks HTTP/2 to a server.</summary>
     public static HttpClient Connect(Uri server) =>
         new()
@@ -74,7 +82,7 @@ internal sealed class EtcdClient(HttpClient http, params (string Name, string Va
     public async Task<(ReadOnlyMemory<byte> Answer, EtcdStatus Status)> AskAsync(string method, IMessage request)
     {
         var (body, status) = await SendAsync(method, GrpcFrames.Frame(request.ToByteArray()));
-        return (GrpcFrames.Unframe(body), status);
+        return (Unframe(body), status);
     }
 
     private HttpRequestMessage Request(string method, HttpContent content)
