@@ -130,6 +130,9 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.DeleteRange.EarlierRows"/>.</summary>
     public const byte OfFinishedRanges = 10;
 
+    /// <summary>The oldest format in which a drop skips its rows' leases, which the leader ends afterwards.</summary>
+    public const byte OfLazyDrops = 10;
+
     /// <summary>The oldest format whose readers heed a standby's failovers that a later one has replaced.</summary>
     public const byte OfReplacedFailovers = 10;
 

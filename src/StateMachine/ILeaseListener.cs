@@ -21,6 +21,9 @@ public interface ILeaseListener
     /// <param name="created">The revision that created it.</param>
     void Ended(long id, long created);
 
+    /// <summary>A table was dropped, and may have left leases over, which the leader must end.</summary>
+    void TableDropped() { }
+
     /// <summary>
     /// All rows were replaced. The listener must reload the leases from <see cref="SystemTables.Leases"/>.
     /// </summary>

@@ -107,7 +107,8 @@ internal interface IRowChanges
 
     /// <summary>Removes at once all rows of a range that were written before this revision.</summary>
     /// <param name="revision">The revision that removes them.</param>
-    void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision);
+    /// <param name="staysListed">Whether they are still on their leases, which the store must then hide.</param>
+    void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision, bool staysListed);
 
     /// <summary>The oldest revision that can be read once this entry is written.</summary>
     long Floor { get; }
@@ -123,6 +124,9 @@ internal interface IRowChanges
     /// after which revision numbers are used again.
     /// </summary>
     long IdOffset { get; set; }
+
+    /// <inheritdoc cref="Leases.LeftOverLeases.DropOf"/>
+    long LeftOverDrop { get; set; }
 
     /// <summary>Raises <see cref="IdOffset"/>, so that the ids after a revision begin at a number or above.</summary>
     void RaiseIds(long revision, long firstId);

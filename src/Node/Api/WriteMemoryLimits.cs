@@ -3,6 +3,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Leases;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;
 using RaftCluster.StateMachine.Storage;
 
@@ -54,7 +55,15 @@ internal sealed class WriteMemoryLimits
     {
         var max = request.Caller is { IsLimited: true } ? MaxLeases - (MaxLeases / 4) : MaxLeases;
         using var rows = request.ReadRows();
-        if (rows.SizeOf(SystemTables.Leases).Rows < max || (lockName is not null && LockExists(rows, lockName)))
+        var count = rows.SizeOf(SystemTables.Leases).Rows;
+
+        // A drop frees space at once. Its leases are stored for a little longer, and nobody knows how many they are.
+        if (count >= max && LeftOverLeases.DropOf(rows) > 0)
+        {
+            max += (max + 3) / 4;
+        }
+
+        if (count < max || (lockName is not null && LockExists(rows, lockName)))
         {
             return null;
         }

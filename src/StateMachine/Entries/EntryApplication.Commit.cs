@@ -124,7 +124,7 @@ internal sealed partial class EntryApplication
     private void WriteRemoval(in AppliedPosition position, in RangeDelete removed, ref bool hasRevision)
     {
         BeginRevisionOnce(position, ref hasRevision);
-        _rows.RemoveAll(removed.Table, removed.Range, removed.Size, position.Revision + 1);
+        _rows.RemoveAll(removed.Table, removed.Range, removed.Size, position.Revision + 1, removed.StaysListed);
         _changes.AddClear(removed.Table, removed.Range, removed.Size);
     }
 

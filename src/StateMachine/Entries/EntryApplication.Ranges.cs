@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.StateMachine;
 
@@ -58,11 +59,31 @@ internal sealed partial class EntryApplication
 
         // Known is the range's size at an earlier revision, so that its rows need not all be counted now.
         var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
-        overlay.DetachAll(table, range, size);
+
+        // A site ends the leases now. Other sites may know them and send more rows, so they can't count as left over.
+        var isLazy =
+            _entryFormat >= EntryFormats.OfLazyDrops
+            && clearing.DropsTable
+            && _shared.LocalSiteName is null
+            && size.Rows > 0
+            && overlay.StoredSizeOf(SystemTables.Leases).Rows > 0;
+        if (isLazy)
+        {
+            _rows.LeftOverDrop = overlay.Revision;
+            _leaseEvents.Add(LeaseEvent.TableDropped);
+        }
+        else
+        {
+            overlay.DetachAll(table, range, size);
+        }
 
         // If the operations above dropped the table, the versions that lost its conflicts go with it.
         DropLostVersions(overlay, clearing.Table);
-        Commit(ref position, overlay, size.Rows > 0 ? new RangeDelete(table, range, size) : null);
+        Commit(
+            ref position,
+            overlay,
+            size.Rows > 0 ? new RangeDelete(table, range, size) { StaysListed = isLazy } : null
+        );
         if (_entryFormat >= EntryFormats.OfEmptiedIndexes && size.Rows > 0)
         {
             AbandonEntriesIfEmpty(table);

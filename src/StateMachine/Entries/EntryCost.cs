@@ -152,16 +152,12 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             // A shared table is cleared row by row, because other sites must receive each delete.
             CountRangeRemoval(clearing.Table, clearing.Range);
         }
-        else if (DropsTable(clearing))
+        else if (clearing.DropsTable)
         {
             // The lost versions of a dropped table are removed one by one.
             CountRangeRemoval(SystemTables.Conflicts, SharedRows.KeysOf(clearing.Table));
         }
     }
-
-    // Whether the transaction that accompanies a clearing (First) deletes a table's definition.
-    private static bool DropsTable(Clearing clearing) =>
-        clearing.First.Then.Any(static operation => operation is Operation.Delete { Table: SystemTables.Tables });
 
     private void CountOperation(Operation operation)
     {

@@ -16,6 +16,7 @@ namespace RaftCluster.StateMachine;
 /// timelines      which leader made which revisions: see <see cref="Timelines"/>
 /// lease-clock    how far the leaders have counted the leases: see <see cref="LeaseCheckpoint"/>
 /// lease:ID       the deadline of a lease on that clock
+/// left-over      the revision of a drop whose leases are not all removed yet: see <see cref="LeftOverLeases"/>
 /// </code>
 /// </summary>
 /// <remarks>
@@ -53,6 +54,8 @@ public static class Notes
     private static ReadOnlySpan<byte> RaiseIdsKey => "raise-ids\0"u8;
 
     private static ReadOnlySpan<byte> CheckpointKeyPrefix => "lease-clock\0"u8;
+
+    private static ReadOnlySpan<byte> SweptKeyPrefix => "left-over\0"u8;
 
     private static ReadOnlySpan<byte> Rejection => "refused-write"u8;
 
@@ -115,6 +118,14 @@ public static class Notes
             EntryFormats.OfLeaseCheckpoints,
             Transaction.Of(new Operation.Get(Table, (byte[])[.. CheckpointKeyPrefix, .. checkpoint.Encode()]))
         );
+
+    /// <summary>Encodes the transaction that clears <see cref="LeftOverLeases.DropOf"/>, unless a drop has followed.</summary>
+    public static byte[] EncodeSwept(long drop)
+    {
+        byte[] key = [.. SweptKeyPrefix, .. new byte[sizeof(long)]];
+        BinaryPrimitives.WriteInt64LittleEndian(key.AsSpan(SweptKeyPrefix.Length), drop);
+        return EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get(Table, key)));
+    }
 
     /// <summary>The highest key that a table with <c>"key":"revision"</c> may have generated so far.</summary>
     public static long LastGeneratedKeyOf(IRowReader rows) =>
@@ -179,6 +190,13 @@ public static class Notes
         else if (name.Span.StartsWith(CheckpointKeyPrefix))
         {
             LeaseCheckpoint.Apply(rows, name.Span[CheckpointKeyPrefix.Length..], position.Term);
+        }
+        else if (name.Span.StartsWith(SweptKeyPrefix))
+        {
+            if (ReadNumber(name.Span[SweptKeyPrefix.Length..]) == rows.LeftOverDrop)
+            {
+                rows.LeftOverDrop = 0;
+            }
         }
         else if (name.Length == IdOffsetKeyPrefix.Length + sizeof(long) && name.Span.StartsWith(IdOffsetKeyPrefix))
         {

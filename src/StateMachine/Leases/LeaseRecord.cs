@@ -61,10 +61,24 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
         return id;
     }
 
-    /// <summary>All leases of a view, each with the revision that created it.</summary>
+    /// <summary>All stored leases of a view, each with the revision that created it.</summary>
     public static IEnumerable<(long Id, long Created, LeaseRecord Lease)> All(IRowReader view) =>
         view.Range(SystemTables.Leases, KeyRange.All, view.Position.Revision)
             .Select(row => (IdOf(row.Key.Span), row.Created, Read(row.Value.Span)));
+
+    /// <summary>The row of a lease; null if there is none, or it is one of the <see cref="LeftOverLeases"/>.</summary>
+    public static Row? Find(IRowReader view, long id) =>
+        view.Get(SystemTables.Leases, KeyOf(id), view.Position.Revision) is { } row
+        && !(IsImplicit(row.Value.Span) && LeftOverLeases.In(view)(row))
+            ? row
+            : null;
+
+    /// <summary>The rows of the leases in a range, without the <see cref="LeftOverLeases"/>.</summary>
+    public static IEnumerable<Row> Range(IRowReader view, KeyRange keys)
+    {
+        var isLeftOver = LeftOverLeases.In(view);
+        return view.Range(SystemTables.Leases, keys, view.Position.Revision).Where(row => !isLeftOver(row));
+    }
 
     /// <summary>Reads only <see cref="Implicit"/> from a lease's row. Texts in the row have escaped quotes.</summary>
     internal static bool IsImplicit(ReadOnlySpan<byte> json) => json.IndexOf("\"implicit\":true"u8) >= 0;

@@ -78,6 +78,11 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
+            if (Id > 0 && LeftOverLeases.Has(rows, Id))
+            {
+                rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(Id));
+            }
+
             if (Id > 0 && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(Id)) is not null)
             {
                 return context.Fail(

@@ -87,7 +87,7 @@ public abstract partial record Operation
             var rows = context.Rows;
             var lease = Lease.Id;
             var key = ResolveKey(rows);
-            if (lease > 0 && !LeaseExists(rows, lease))
+            if (lease > 0 && (!LeaseExists(rows, lease) || LeftOverLeases.Has(rows, lease)))
             {
                 return context.Fail(
                     FailureKind.LeaseAbsent,

@@ -57,6 +57,9 @@ internal sealed class LeaseLists(IRowChanges rows)
     /// </summary>
     public long CountOf(long lease) => rows.CountOfLease(lease) + _countDeltas.GetValueOrDefault(lease);
 
+    /// <summary>Whether a lease had no rows before this transaction.</summary>
+    public bool WasEmpty(long lease) => rows.CountOfLease(lease) == 0;
+
     /// <summary>Whether a lease has no rows. One that gains a row, or has more than it loses, needs no scan.</summary>
     public bool IsEmpty(long lease)
     {

@@ -74,6 +74,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// </summary>
     public bool JumpsAhead { get; private set; }
 
+    /// <inheritdoc cref="IRowChanges.LeftOverDrop"/>
+    public long LeftOverDrop => rows.LeftOverDrop;
+
     /// <summary>The records of subscriptions that are replaced, in order; null for none.</summary>
     public List<(string Name, ProgressPart Part, ProgressRecord? Record)>? Progress { get; set; }
 

@@ -7,4 +7,8 @@ namespace RaftCluster.StateMachine;
 /// <param name="TouchedBefore">
 /// Its place among the transaction's changes: it is written after this many rows of <see cref="Overlay.Touched"/>.
 /// </param>
-internal readonly record struct RangeDelete(byte[] Table, KeyRange Range, TableSize Size, int TouchedBefore = 0);
+internal readonly record struct RangeDelete(byte[] Table, KeyRange Range, TableSize Size, int TouchedBefore = 0)
+{
+    /// <inheritdoc cref="Storage.ClearedRange.StaysListed"/>
+    public bool StaysListed { get; init; }
+}

@@ -107,12 +107,19 @@ internal sealed class RecordedApplication(IRowChanges rows)
     /// <summary>Replays the removal of a whole range of rows, which was recorded as a single change.</summary>
     public void Clear(byte[] table, KeyRange range, TableSize size)
     {
-        foreach (var (lease, row) in rows.LeasedRows(table, range, size))
+        var leased = rows.LeasedRows(table, range, size);
+        foreach (var (lease, row) in leased)
         {
             rows.SetListed(lease, row, listed: false);
         }
 
-        rows.RemoveAll(table, range, size, _transaction.Revision);
+        // Notes are not recorded, so any drop may have left leases over. The first leader finds out.
+        if (leased.Count > 0 && range is { Start.IsEmpty: true, End.IsEmpty: true })
+        {
+            rows.LeftOverDrop = _transaction.Revision;
+        }
+
+        rows.RemoveAll(table, range, size, _transaction.Revision, staysListed: false);
         _changes.AddClear(table, range, size);
     }
 

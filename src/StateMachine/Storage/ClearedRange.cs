@@ -5,8 +5,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// from readers, until <see cref="Settlement"/> has moved them to the history. It is stored in
 /// <see cref="Family.Meta"/>:
 /// <code>
-/// key    = "cleared:", revision:u64 (big-endian), in format 2 also number:u8
-/// record = format:u8 (1 or 2), from, to, next, each length:u16 and a row's key with its table, bytes:i64
+/// key    = "cleared:", revision:u64 (big-endian), in format 2 also number:u8 (format 3 has none)
+/// record = format:u8 (1, 2 or 3), from, to, next, each length:u16 and a row's key with its table, bytes:i64
 /// </code>
 /// </summary>
 /// <param name="Revision">The revision that removed them.</param>
@@ -21,6 +21,15 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
     // An older release would take such a range for its revision's first one, so it must reject the record.
     private const byte FormatWithNumber = 2;
 
+    // An older release would end a lease with the new rows that have the keys of its hidden ones.
+    private const byte FormatOfListed = 3;
+
+    /// <summary>
+    /// Whether each row stays in the <see cref="LeaseIndex"/> until it is moved, and is hidden there too. Such a range
+    /// is the only one of its revision.
+    /// </summary>
+    public bool StaysListed { get; init; }
+
     /// <summary>How many ranges the same revision has cleared before this one.</summary>
     public byte Number { get; init; }
 
@@ -29,7 +38,12 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
     public byte[] Write()
     {
         var writer = new ByteWriter();
-        writer.U8(Number == 0 ? Format : FormatWithNumber);
+        Invariant.Holds(!StaysListed || Number == 0, "a drop must clear only one range");
+        writer.U8(
+            StaysListed ? FormatOfListed
+            : Number == 0 ? Format
+            : FormatWithNumber
+        );
         foreach (var rowKey in (ReadOnlySpan<byte[]>)[From, To, Next])
         {
             writer.Key(rowKey);
@@ -44,7 +58,7 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
         var reader = new SpanReader(record, "cleared range");
         var format = reader.U8("format");
         reader.Require(
-            format is Format or FormatWithNumber,
+            format is Format or FormatWithNumber or FormatOfListed,
             "format is unknown: a newer version wrote it, or it is corrupt"
         );
         var from = reader.Key("from").ToArray();
@@ -54,7 +68,8 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
         reader.Require(reader.AtEnd, "unexpected trailing bytes");
         return new ClearedRange(MetaRecords.RevisionOfCleared(key), from, to, next, bytes)
         {
-            Number = format == Format ? default : key[^1],
+            Number = format == FormatWithNumber ? key[^1] : default,
+            StaysListed = format == FormatOfListed,
         };
     }
 
@@ -121,6 +136,35 @@ internal sealed class ClearedRanges
         }
 
         return 0;
+    }
+
+    /// <summary>Whether the <see cref="LeaseIndex"/> may have hidden rows of a table.</summary>
+    public bool StayListedIn(ReadOnlySpan<byte> table)
+    {
+        foreach (var range in _ranges)
+        {
+            if (range.StaysListed && RowKey.TableOf(range.From).SequenceEqual(table))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Whether a row that the <see cref="LeaseIndex"/> has stored is hidden.</summary>
+    /// <param name="view">The view that has these ranges; null for the newest state.</param>
+    public bool HidesListed(ReadOnlySpan<byte> rowKey, Database database, ReadView? view = null)
+    {
+        if (!StayListedIn(RowKey.TableOf(rowKey)))
+        {
+            return false;
+        }
+
+        using var row = view is null
+            ? database.Get(Family.Rows, rowKey)
+            : database.Get(Family.Rows, rowKey, view.ReadOptions);
+        return row.Found && RevisionOf(rowKey, RowRecord.RevisionOf(row.Bytes)) > 0;
     }
 
     /// <summary>Whether one of the ranges was cleared by this revision.</summary>

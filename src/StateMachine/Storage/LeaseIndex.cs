@@ -10,7 +10,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <code>
 /// key = lease:u64 (big-endian), row key (see <see cref="RowKey"/>); value = nothing
 /// </code>
-/// For one thread.
+/// The rows of a dropped table stay until they are settled, but no list or count includes them. For one thread.
 /// </summary>
 /// <remarks>
 /// A scan of a list steps over the tombstones of all rows that the lease has had. So a scan leaves the lease's count in
@@ -44,6 +44,9 @@ internal sealed class LeaseIndex
     private readonly Dictionary<long, Count> _counts = [];
     private readonly KeptLeaseRows _kept = new();
 
+    // The hidden rows that scans have passed. They cost as much as tombstones, and will become some.
+    private long _hiddenSeen;
+
     // The fields below last for one log entry.
     // Its changes, which are not in the database yet: true if a key is added, false if removed.
     private readonly Dictionary<byte[], bool> _pending = new(KeysByBytes.Instance);
@@ -55,8 +58,9 @@ internal sealed class LeaseIndex
     // for which ReadRows would otherwise take a search.
     private readonly Dictionary<long, byte[]> _onlyKeys = [];
 
-    public LeaseIndex(Database database, EntryBatch batch)
+    public LeaseIndex(Database database, EntryBatch batch, ClearedRanges cleared)
     {
+        Cleared = cleared;
         _database = database;
         _batch = batch;
         using var cursor = new Cursor(database, Family.LeaseRows, NoSnapshot, from: [], to: []);
@@ -68,6 +72,17 @@ internal sealed class LeaseIndex
     /// Whether the index has a row, or has had one since the store was opened. If not, searches of a range are skipped.
     /// </summary>
     public bool IsInUse { get; private set; }
+
+    /// <inheritdoc cref="RowChanges.Cleared"/>
+    public ClearedRanges Cleared { get; set; }
+
+    public static byte[] KeyOf(long lease, ReadOnlySpan<byte> rowKey)
+    {
+        var key = new byte[LeaseLength + rowKey.Length];
+        WritePrefix(key, lease);
+        rowKey.CopyTo(key.AsSpan(LeaseLength));
+        return key;
+    }
 
     public static void WritePrefix(Span<byte> target, long lease) =>
         BinaryPrimitives.WriteInt64BigEndian(target, lease);
@@ -119,6 +134,40 @@ internal sealed class LeaseIndex
         }
     }
 
+    /// <summary>Removes the key of a hidden row. No count includes it.</summary>
+    public void RemoveHidden(byte[] key)
+    {
+        _pending[key] = false;
+        _batch.Delete(Family.LeaseRows, key);
+    }
+
+    /// <summary>Takes the rows of a range that was just cleared out of all that is known in memory.</summary>
+    public void OnHidden(ReadOnlySpan<byte> table, KeyRange range)
+    {
+        _onlyKeys.Clear();
+        foreach (var (key, listed) in _pending.ToArray())
+        {
+            if (listed && IsIn(table, range, key))
+            {
+                RemoveHidden(key);
+            }
+        }
+
+        var name = table.ToArray();
+        foreach (var (lease, count) in _counts.Where(static each => each.Value.Rows > 0).ToArray())
+        {
+            if (_kept.Of(lease) is not { } kept)
+            {
+                _counts.Remove(lease);
+                continue;
+            }
+
+            var hidden = kept.Where(row => name.AsSpan().SequenceEqual(row.Table) && range.Contains(row.Key)).ToList();
+            hidden.ForEach(row => _kept.Set(lease, row, listed: false));
+            _counts[lease] = count with { Rows = count.Rows - hidden.Count };
+        }
+    }
+
     public long CountOf(long lease) => _counts.TryGetValue(lease, out var count) ? count.Rows : RowsOf(lease).Count;
 
     /// <summary>The count if that needs no scan, and otherwise 0.</summary>
@@ -165,6 +214,11 @@ internal sealed class LeaseIndex
         if (!IsInUse)
         {
             return [];
+        }
+
+        if (Cleared.StayListedIn(table))
+        {
+            return null;
         }
 
         List<byte[]> keys = [];
@@ -245,9 +299,9 @@ internal sealed class LeaseIndex
 
     private List<RowId> ScanAndCache(long lease)
     {
-        var tombstonesBefore = ScannedKeys.Tombstones;
+        var tombstonesBefore = ScannedKeys.Tombstones + _hiddenSeen;
         var rows = ReadRows(lease);
-        var count = new Count(rows.Count, ScannedKeys.Tombstones - tombstonesBefore);
+        var count = new Count(rows.Count, ScannedKeys.Tombstones + _hiddenSeen - tombstonesBefore);
         _counts[lease] = IsWorthKeeping(count) ? Keep(lease, rows) : count;
         if (count is { Rows: 0, Tombstones: 0 })
         {
@@ -275,7 +329,11 @@ internal sealed class LeaseIndex
             var pending = _pending.GetAlternateLookup<ReadOnlySpan<byte>>();
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
-                if (!pending.ContainsKey(cursor.Key))
+                if (Cleared.HidesListed(RowKeyOf(cursor.Key), _database))
+                {
+                    _hiddenSeen++;
+                }
+                else if (!pending.ContainsKey(cursor.Key))
                 {
                     rows.Add(ToRowId(RowKeyOf(cursor.Key)));
                 }

@@ -10,7 +10,11 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed partial class RowChanges
 {
     /// <summary>The cleared ranges whose rows have not yet moved to the history, including this entry's.</summary>
-    public ClearedRanges Cleared { get; private set; } = cleared;
+    public ClearedRanges Cleared
+    {
+        get => _leases.Cleared;
+        private set => _leases.Cleared = value;
+    }
 
     /// <summary>
     /// The rows and bytes of a range at <paramref name="revision"/>, which includes the earlier transactions of this
@@ -82,18 +86,25 @@ internal sealed partial class RowChanges
     /// <summary>
     /// Clears a range of a known size. It stores only a record of the range, and touches none of its rows.
     /// </summary>
-    public void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision)
+    public void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision, bool staysListed)
     {
         var (from, to) = RowKey.Range(table, range);
         var removed = new ClearedRange(revision, from, to, Next: from, size.Bytes)
         {
             Number = Cleared.CountOf(revision),
+            StaysListed = staysListed,
         };
         OnTableChanged(table, new TableSize(-size.Rows, -size.Bytes), revision);
         batch.Put(Family.Meta, removed.Key, removed.Write());
         // Older versions would show the hidden rows, so they must not open this store any more.
         UseNewestFormat();
         Cleared = Cleared.With(removed);
+        if (staysListed)
+        {
+            _isCacheAheadOfStore = true;
+            _leases.OnHidden(table, range);
+        }
+
         // The cache of written rows may have some of the range. Clearing it frees the found row's record too.
         _found.Release();
         _cache.Clear();
@@ -146,6 +157,11 @@ internal sealed partial class RowChanges
         var prefixLength = Supersede(_found.Key, _found.Metadata, _found.Record);
         PutTombstone(prefixLength, clearedAt);
         batch.Delete(Family.Rows, _found.Key);
+        if (_found.Metadata.Lease > 0 && Cleared.StayListedIn(RowKey.TableOf(_found.Key)))
+        {
+            _leases.RemoveHidden(LeaseIndex.KeyOf(_found.Metadata.Lease, _found.Key));
+        }
+
         _found.BecomeAbsent();
     }
 }

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
+using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.StateMachine.Storage;
 
@@ -13,6 +14,7 @@ internal sealed partial class RowChanges
 
     // Caches of notes. Each is null, or default, until its note is first read or set.
     private long? _idOffset;
+    private long? _leftOverDrop;
     private bool? _offsetsKeys;
     private byte[]? _earlierOffsets;
     private LeaseClock? _leaseClock;
@@ -83,6 +85,27 @@ internal sealed partial class RowChanges
             BinaryPrimitives.WriteInt64LittleEndian(note, value);
             WriteNote(Notes.IdOffset, note);
             _idOffset = value;
+        }
+    }
+
+    public long LeftOverDrop
+    {
+        get
+        {
+            if (_leftOverDrop is null)
+            {
+                using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. LeftOverLeases.Note]);
+                _leftOverDrop = note.Found ? Notes.ReadNumber(note.Bytes) : 0;
+            }
+
+            return _leftOverDrop.Value;
+        }
+        set
+        {
+            Span<byte> note = stackalloc byte[sizeof(long)];
+            BinaryPrimitives.WriteInt64LittleEndian(note, value);
+            WriteNote(LeftOverLeases.Note, value == 0 ? [] : note);
+            _leftOverDrop = value;
         }
     }
 

@@ -41,7 +41,7 @@ internal sealed partial class RowChanges(
     private readonly FoundRow _found = new(database.WrittenRows);
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
 
-    private readonly LeaseIndex _leases = new(database, batch);
+    private readonly LeaseIndex _leases = new(database, batch, cleared);
     private StoredState _stored = new(revision, cleared);
     private bool _usesFormer = database.UsesFormer;
 

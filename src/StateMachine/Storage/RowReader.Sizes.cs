@@ -157,6 +157,10 @@ internal sealed partial class RowReader
     {
         var sum = 0L;
         var name = Encoding.UTF8.GetBytes(table);
+        if (view.Cleared.StayListedIn(name))
+        {
+            return MemoryOfLeasedRowsByScan(table, range, max);
+        }
 
         // Scan the index of all leased rows, which is ordered by lease and not by key.
         var rows = CountFromIndex(table, range, view.Position.Revision) ?? tableSize.Rows;

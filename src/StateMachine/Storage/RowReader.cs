@@ -239,7 +239,10 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
             {
                 AddBytesRead(cursor.Key.Length);
                 var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
-                yield return new RowName(Names.Of(RowKey.TableOf(rowKey)), RowKey.KeyOf(rowKey).ToArray());
+                if (!view.Cleared.HidesListed(rowKey, view.Database, view))
+                {
+                    yield return new RowName(Names.Of(RowKey.TableOf(rowKey)), RowKey.KeyOf(rowKey).ToArray());
+                }
             }
         }
         finally

@@ -455,7 +455,11 @@ public sealed partial class RowStore : IStateMachine
         // Only a lease whose deadline is replicated between sites has leftMs. An ended lease has a TTL of 0.
         foreach (var (id, created, ttlMs, leftMs) in events)
         {
-            if (leftMs is { } remainingMs)
+            if (id == LeaseEvent.TableDropped.Id)
+            {
+                listener.TableDropped();
+            }
+            else if (leftMs is { } remainingMs)
             {
                 listener.Renewed(id, created, ttlMs, remainingMs);
             }

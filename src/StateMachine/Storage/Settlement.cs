@@ -65,6 +65,11 @@ internal sealed class Settlement(Database database)
                 bytes += cursor.Value.Length;
             }
 
+            if (range.StaysListed && RowRecord.Read(cursor.Value).Metadata.Lease is > 0 and var lease)
+            {
+                database.Delete(batch, Family.LeaseRows, LeaseIndex.KeyOf(lease, cursor.Key));
+            }
+
             database.Delete(batch, Family.Rows, cursor.Key);
             database.Unflushed.Add(cursor.Key);
             database.CreditOf(Family.Rows).OnCleared(cursor.Key, cursor.Value.Length);

@@ -13,4 +13,9 @@ namespace RaftCluster.StateMachine;
 /// The range's rows and bytes at an earlier revision. They are counted before the entry is proposed, so that applying
 /// it need not count the whole range while other entries wait.
 /// </param>
-public sealed record Clearing(Transaction First, string Table, KeyRange Range, KnownSize Known);
+public sealed record Clearing(Transaction First, string Table, KeyRange Range, KnownSize Known)
+{
+    /// <summary>Whether <see cref="First"/> deletes a table's definition.</summary>
+    internal bool DropsTable =>
+        First.Then.Any(static operation => operation is Operation.Delete { Table: SystemTables.Tables });
+}

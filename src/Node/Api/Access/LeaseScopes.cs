@@ -68,7 +68,7 @@ internal sealed class LeaseScopes
     public bool Allows(NodeServices node, Caller caller, long lease, LeaseUse use)
     {
         using var rows = node.Store.Read();
-        if (rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(lease), rows.Position.Revision) is not { } row)
+        if (LeaseRecord.Find(rows, lease) is not { } row)
         {
             return true;
         }

@@ -151,7 +151,7 @@ internal static class RequestAccess
         if (request.Caller?.AsWriter() is { IsLimited: true })
         {
             using var rows = request.ReadRows();
-            if (rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(lease), rows.Position.Revision) is null)
+            if (LeaseRecord.Find(rows, lease) is null)
             {
                 return LeaseChecks.Absent(lease) with { Revision = rows.Position.Revision };
             }

@@ -37,7 +37,7 @@ internal static class LeaseListing
     {
         using var view = node.Store.Read();
         var revision = view.Position.Revision;
-        var rows = ids.Select(id => view.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision)).OfType<Row>();
+        var rows = ids.Select(id => LeaseRecord.Find(view, id)).OfType<Row>();
         return new(revision, [.. rows.Select(row => Listed(node, row) with { Owner = null })], Next: null);
     }
 
@@ -59,7 +59,7 @@ internal static class LeaseListing
         using var view = request.ReadRows();
         var range = start is { } first ? KeyRange.All with { Start = LeaseRecord.KeyOf(first) } : KeyRange.All;
         // Read one lease more, whose id is the start of the next page.
-        var rows = view.Range(SystemTables.Leases, range, view.Position.Revision).Take(limit + 1).ToList();
+        var rows = LeaseRecord.Range(view, range).Take(limit + 1).ToList();
         return new Result.LeasesListed(
             view.Position.Revision,
             [.. rows.Take(limit).Select(row => Listed(request.Node, row))],

@@ -259,6 +259,18 @@ internal sealed partial class LeaseExpiries
         return due;
     }
 
+    /// <summary>Marks a lease as ending before its time; false if it is gone, or is ending already.</summary>
+    public bool TryTake(DueLease due)
+    {
+        if (!_leases.TryGetValue(due.Id, out var lease) || lease.Created != due.Created || lease.IsEnding)
+        {
+            return false;
+        }
+
+        lease.IsEnding = true;
+        return true;
+    }
+
     /// <summary>
     /// Takes back leases whose end was certainly not proposed. Each can be kept alive again until
     /// <paramref name="until"/>.

@@ -109,6 +109,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
             return Array.ConvertAll(ids, static LeaseResponse (_) => new LeaseResponse.NotLeader());
         }
 
+        var leftOver = LeftOversAmong(ids);
         LeaseResponse?[] failures;
         lock (_gate)
         {
@@ -116,6 +117,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
                 ids,
                 id =>
                     IsRenewalBlocked(tenure, id) ? new LeaseResponse.Blocked()
+                    : leftOver.Contains(id) ? new LeaseResponse.Absent()
                     : tenure.Expiries.KeepAlive(id, from) ? null
                     : Missing(tenure, id)
             );
@@ -143,9 +145,10 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
             return new LeaseResponse.NotLeader();
         }
 
+        var absent = LeftOversAmong([id]).Count > 0 ? new LeaseResponse.Absent() : null;
         lock (_gate)
         {
-            return Leads(tenure) ? Describe(tenure, id) : new LeaseResponse.NotLeader();
+            return Leads(tenure) ? absent ?? Describe(tenure, id) : new LeaseResponse.NotLeader();
         }
     }
 
@@ -281,7 +284,8 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         // A restored site must first get its new id, because the expiry of a shared row may be stamped with it.
         await WaitForSiteId(tenure.Cancellation);
         tenure.IsExpiring = true;
-        await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure));
+        Task[] loops = [EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure)];
+        await await Task.WhenAny([.. loops, EndLeftOversAsync(tenure)]);
     }
 
     /// <summary>Reads all leases into the tenure, and continues the lease clock as of the tenure's start.</summary>

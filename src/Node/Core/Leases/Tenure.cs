@@ -36,6 +36,9 @@ internal sealed class Tenure(long term)
     /// </summary>
     public Channel<bool> Recounts { get; } = Channel.CreateBounded<bool>(1);
 
+    /// <summary>Has an item when a table was dropped since the last search for left-over leases began.</summary>
+    public Channel<bool> Drops { get; } = Channel.CreateBounded<bool>(1);
+
     /// <summary>How far the lease clock is ahead of the service's monotonic time.</summary>
     public TimeSpan ClockOffset { get; set; }
 

@@ -157,9 +157,9 @@ internal sealed class EtcdLeaseService(
         // There may be very many leases, so the scan yields its thread after each time slice.
         var pace = call.BeginRead();
         var found = new List<(long Created, long Id)>();
-        foreach (var lease in LeaseRecord.All(view))
+        foreach (var lease in LeaseRecord.Range(view, KeyRange.All))
         {
-            found.Add((lease.Created, lease.Id));
+            found.Add((lease.Created, LeaseRecord.IdOf(lease.Key.Span)));
             if (pace.ShouldYield)
             {
                 await pace.YieldAsync(call.Aborted);

@@ -48,8 +48,7 @@ internal sealed class TransactionPath
             .FirstOrDefault(static error => error is not null);
 
     /// <summary>Whether a lease exists. 0 means no lease, and always passes.</summary>
-    public static bool HasLease(IRowReader rows, long lease) =>
-        lease == 0 || rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(lease), rows.Position.Revision) is not null;
+    public static bool HasLease(IRowReader rows, long lease) => lease == 0 || LeaseRecord.Find(rows, lease) is not null;
 
     /// <summary>
     /// In a standalone range request a negative revision means the newest. In a transaction it counts as older than all

@@ -82,7 +82,8 @@ internal sealed class SnapshotService(NodeServices api, NodeSession session, Etc
             position = view.Position;
             leases =
             [
-                .. view.Range(SystemTables.Leases, KeyRange.All, position.Revision)
+                .. LeaseRecord
+                    .Range(view, KeyRange.All)
                     .Select(static row =>
                         (
                             LeaseRecord.IdOf(row.Key.Span),

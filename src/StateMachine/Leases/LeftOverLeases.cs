@@ -1,0 +1,35 @@
+using System.Buffers.Binary;
+
+namespace RaftCluster.StateMachine.Leases;
+
+/// <summary>
+/// The drop of a large table does not visit its rows, so their implicit leases stay in
+/// <see cref="SystemTables.Leases"/> until the leader has removed them. Such a lease is left over. It counts as ended,
+/// and so never gets a row again. A note names the drop meanwhile, so that nothing is searched at other times.
+/// </summary>
+public static class LeftOverLeases
+{
+    internal static ReadOnlySpan<byte> Note => "left-over"u8;
+
+    /// <summary>The revision of the newest drop whose leases may still be stored; 0 for none.</summary>
+    public static long DropOf(IRowReader view) =>
+        view.ReadNote(Note) is { Length: sizeof(long) } note ? BinaryPrimitives.ReadInt64LittleEndian(note) : 0;
+
+    /// <summary>Returns a test for rows of <see cref="SystemTables.Leases"/>, which is true for those left over.</summary>
+    public static Func<Row, bool> In(IRowReader view) =>
+        DropOf(view) == 0
+            ? static _ => false
+            : lease => MayBe(lease.Value.Span) && !view.RowsOfLease(LeaseRecord.IdOf(lease.Key.Span)).Any();
+
+    /// <summary>Whether a lease was left over before this transaction.</summary>
+    internal static bool Has(Overlay rows, long id) =>
+        rows.LeftOverDrop > 0
+        && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is { } lease
+        && lease.Created < rows.LeftOverDrop
+        && MayBe(lease.Value.Span)
+        && rows.Lists.WasEmpty(id);
+
+    // A lease that other sites know may get rows from them, so it lasts until its deadline.
+    private static bool MayBe(ReadOnlySpan<byte> json) =>
+        LeaseRecord.IsImplicit(json) && LeaseRecord.Read(json).SharedId == 0;
+}
