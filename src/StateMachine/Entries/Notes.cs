@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Text;
 using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.StateMachine;
@@ -14,6 +15,7 @@ namespace RaftCluster.StateMachine;
 /// offset-keys    that keys which are generated from revisions get that offset too
 /// skipped-to     the revision to which a restore has jumped
 /// timelines      which leader made which revisions: see <see cref="Timelines"/>
+/// fork NAME      where a restored or recovered incarnation began, and the access that it inherited
 /// lease-clock    how far the leaders have counted the leases: see <see cref="LeaseCheckpoint"/>
 /// lease:ID       the deadline of a lease on that clock
 /// left-over      the revision of a drop whose leases are not all removed yet: see <see cref="LeftOverLeases"/>
@@ -56,6 +58,8 @@ public static class Notes
     private static ReadOnlySpan<byte> CheckpointKeyPrefix => "lease-clock\0"u8;
 
     private static ReadOnlySpan<byte> SweptKeyPrefix => "left-over\0"u8;
+
+    private static ReadOnlySpan<byte> ForkPrefix => "fork\0"u8;
 
     private static ReadOnlySpan<byte> Rejection => "refused-write"u8;
 
@@ -127,6 +131,19 @@ public static class Notes
         return EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get(Table, key)));
     }
 
+    /// <summary>A note that <see cref="EncodeFork"/> has set; empty if there is none.</summary>
+    public static byte[] ForkOf(IRowReader rows, string name) =>
+        rows.ReadNote([.. ForkPrefix, .. Encoding.UTF8.GetBytes(name)]);
+
+    /// <summary>Encodes the transaction that sets a note which only a later restore reads.</summary>
+    public static byte[] EncodeFork(string name, byte[] value)
+    {
+        // The value may not fit into a key, so it travels in the branch that never runs.
+        byte[] key = [.. ForkPrefix, .. Encoding.UTF8.GetBytes(name)];
+        var put = new Operation.Put(Table, key, value, ContentType: null);
+        return EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get(Table, key)) with { Else = [put] });
+    }
+
     /// <summary>The highest key that a table with <c>"key":"revision"</c> may have generated so far.</summary>
     public static long LastGeneratedKeyOf(IRowReader rows) =>
         rows.Position.Revision + (rows.ReadNote(OffsetKeys).Length > 0 ? IdOffsetOf(rows) : 0);
@@ -186,6 +203,10 @@ public static class Notes
         {
             rows.RaiseIds(position.Revision, position.Time);
             rows.OffsetsKeys = true;
+        }
+        else if (name.Span.StartsWith(ForkPrefix) && transaction.Else is [Operation.Put { Value: var value }])
+        {
+            rows.WriteNote(name.Span, value.Span);
         }
         else if (name.Span.StartsWith(CheckpointKeyPrefix))
         {

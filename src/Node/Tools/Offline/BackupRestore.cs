@@ -124,7 +124,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         MoveLeaderlessRowsForImport(rowsFolder, folder.Path);
 
         // 3. Repeat the revocations that came after the target, and keep the authentication that was turned on since.
-        var access = RestoredAccess.Of(rowsFolder);
+        var parent = BackupOwner.Of(last).History;
+        var access = RestoredAccess.Of(rowsFolder, parent);
         var protection = last;
         var needsLater = access is not null || !last.RequiresTokens;
         foreach (
@@ -147,7 +148,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             }
         }
 
-        var (start, stateVersion) = access?.Store(rowsFolder, last.StateVersion) ?? (position, last.StateVersion);
+        var stateVersion = access?.Store(rowsFolder, last.StateVersion) ?? last.StateVersion;
+        var identity = NewIdentity(protection);
+        var start = RecordFork(rowsFolder, identity, new Fork(parent, position.Revision, access?.Known ?? []), access);
 
         // 4. Keep the new cluster from repeating the old one's numbers. Fences and lease ids derive from revisions: if
         // the backup ends at revision 100, the old cluster may have given out the fence 150. "start" is the position of
@@ -190,12 +193,23 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             ConfigurationStore.Replace(disk, folder.Path, new ConfigurationAt(start.Index, start.Term, members));
         }
 
-        return new Restored(position, NewIdentity(protection), RaisedTo: raises ? start.Revision : null)
+        return new Restored(position, identity, RaisedTo: raises ? start.Revision : null)
         {
             Leaderless = tables.FindAll(table => !postponedTables.Contains(table.Name)),
             PostponedTables = postponedTables,
             Access = access,
         };
+    }
+
+    private static AppliedPosition RecordFork(string folder, NodeIdentity identity, Fork fork, RestoredAccess? access)
+    {
+        using var rows = RowStore.Open(folder);
+        foreach (var entry in Lineage.Record(Recovery.IncarnationOf(identity), fork, access?.Inherited ?? []))
+        {
+            RevisionRaise.Apply(rows, entry);
+        }
+
+        return rows.Applied;
     }
 
     private static long CountSubscriptions(string dataFolder)

@@ -37,6 +37,8 @@ internal sealed class LaterBackups(
     // The changes up to this revision are none of the later ones. Another incarnation may have used any revision anew.
     private readonly long _start = incarnation is null ? access.Position.Revision : 0;
 
+    private bool _isUnrelated;
+
     /// <summary>Lists the later files of the restored incarnation, and of each one that has followed it.</summary>
     /// <param name="newName">The name that the restore gives the cluster; null if it keeps its name.</param>
     /// <returns>The restored incarnation has no name.</returns>
@@ -108,6 +110,11 @@ internal sealed class LaterBackups(
     {
         // Only its rows show what another incarnation has lacked from its start.
         var full = incarnation is null ? null : ReadNewestFull(after: -1);
+        if (_isUnrelated)
+        {
+            return;
+        }
+
         var newest = files.Select(file => file.Revision).Append(_start).Max();
         var gaps = ReadIncrements(newest);
         full ??= gaps is [var first, ..] ? ReadNewestFull(first.After) : null;
@@ -123,7 +130,7 @@ internal sealed class LaterBackups(
 
         // An idle cluster makes files that add no revision, and they show that nothing was revoked until then.
         var time = files.Where(file => file.Revision == known).Max(file => (DateTimeOffset?)file.CreatedAt);
-        access.KnowUpTo(incarnation, known, time ?? UnixTime.FromMicroseconds(access.Position.Time));
+        access.Conclude(incarnation, known, time ?? UnixTime.FromMicroseconds(access.Position.Time));
     }
 
     /// <summary>Reads each incremental backup and segment that adds a revision.</summary>
@@ -228,6 +235,11 @@ internal sealed class LaterBackups(
             chain.Assemble(scratch);
             using var store = RowStore.Open(scratch);
             using var rows = store.Read();
+            _isUnrelated = incarnation is not null && access.Lineage.IsUnrelatedTo(rows, incarnation);
+            if (_isUnrelated)
+            {
+                return true;
+            }
 
             // Another incarnation began at or before its oldest file. It never had what was created after that.
             var shared = incarnation is null ? _start : files.Min(one => one.Revision);

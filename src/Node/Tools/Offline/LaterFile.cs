@@ -18,8 +18,10 @@ internal sealed record LaterFile(
 {
     public string Cluster => History[..History.LastIndexOf('-', History.LastIndexOf('-') - 1)];
 
-    public int Epoch =>
-        int.TryParse(History.AsSpan(History.LastIndexOf('e') + 1), CultureInfo.InvariantCulture, out var epoch)
+    public int Epoch => EpochOf(History);
+
+    public static int EpochOf(string history) =>
+        int.TryParse(history.AsSpan(history.LastIndexOf('e') + 1), CultureInfo.InvariantCulture, out var epoch)
             ? epoch
             : 0;
 

@@ -6,11 +6,13 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Auditing;
+using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -389,12 +391,21 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
         ancestry.ForkedAt(trial.Fork).Save(chosen.Path);
         await using var storage = await OpenAsync(chosen, identity);
+        RowReplay.Apply(storage.Rows, storage.Log, storage.Log.LastIndex);
+
+        // Without some entries, the rows are not those of any revision of the old cluster.
+        var lineage = Skips.Count == 0 ? LineageOf(storage.Rows, chosen.Identity!, identity) : [];
         if (trial.LostAccessChanges is [_, ..] lost)
         {
             // Losing writes must not bring back a revoked token.
-            RowReplay.Apply(storage.Rows, storage.Log, storage.Log.LastIndex);
             await RevisionRaise.AppendAsync(storage.Rows, storage.Log, lost);
             storage.Rows.OnAccessChangesRepeated();
+        }
+
+        // An entry before those changes would hide them from a recovery that is repeated after a crash.
+        foreach (var entry in lineage)
+        {
+            await RevisionRaise.AppendAsync(storage.Rows, storage.Log, entry);
         }
 
         var stateVersion = storage.Newest.Configuration.StateVersion;
@@ -406,6 +417,17 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
         return raisedTo;
     }
+
+    private static IEnumerable<byte[][]> LineageOf(RowStore rows, NodeIdentity parent, NodeIdentity identity)
+    {
+        using var view = rows.Read();
+        var fork = new Fork(IncarnationOf(parent), view.Position.Revision, Known: []);
+        return Lineage.Record(IncarnationOf(identity), fork, InheritedAccess.Of(view));
+    }
+
+    /// <summary>The name under which its cluster's backups are kept.</summary>
+    public static string IncarnationOf(NodeIdentity identity) =>
+        new BackupOwner(identity.Cluster, identity.ClusterId, identity.Epoch, identity.Node).History;
 
     private static bool MayHaveLeaderlessTables(SurvivingFolder chosen) =>
         Writable.At(chosen.Members?.StateVersion ?? 0).Leaderless

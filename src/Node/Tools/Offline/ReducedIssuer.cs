@@ -85,6 +85,12 @@ internal static class ReducedIssuer
         }
     }
 
+    /// <summary>A later version, with the restored one's definition if a leader has only fetched other keys.</summary>
+    public static byte[] WithOwnDefinitionIfUnchanged(byte[] restored, byte[] before, byte[] changed) =>
+        Read(changed) is var later && JsonElement.DeepEquals(Read(before).Definition.Json, later.Definition.Json)
+            ? (later with { Definition = Read(restored).Definition }).ToJson()
+            : changed;
+
     private static Issuer Read(byte[] value) =>
         Issuer.Read(new Row(Key: default, value, SystemTables.ContentType, Revision: 0, Created: 0, Version: 0));
 

@@ -62,6 +62,16 @@ internal static class ReducedRights
         static string TextOf(Scope scope) => scope.ToString();
     }
 
+    /// <summary>A later version of a token, with the restored one's secret unless its change has set another.</summary>
+    public static byte[] WithOwnSecretIfUnchanged(byte[] restored, byte[] before, byte[] changed) =>
+        TokenRow.Read(changed) is var later && later.Hash.SequenceEqual(TokenRow.Read(before).Hash)
+            ? (later with { Hash = TokenRow.Read(restored).Hash }).ToJson()
+            : changed;
+
+    /// <summary>Whether a token had expired by a time, and the restored one has another secret.</summary>
+    public static bool HasExpiredAndIsReplaced(byte[] token, DateTimeOffset time, byte[] restored) =>
+        TokenRow.Read(token) is var old && old.Expires <= time && !old.Hash.SequenceEqual(TokenRow.Read(restored).Hash);
+
     public static Reduction OfRole(byte[] restored, byte[] changed)
     {
         var (own, later) = (RoleRow.Read(restored).Permissions, RoleRow.Read(changed).Permissions);

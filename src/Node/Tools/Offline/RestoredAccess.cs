@@ -1,54 +1,59 @@
 using System.Text;
+using System.Text.Json;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
 /// Going back in time never gives access back. This class starts with the tokens, roles and issuers of restored rows,
-/// and keeps of each only what all its later versions allow too. So it repeats revocations, but never a grant, which
-/// may be an attacker's. The order of those versions does not matter.
+/// and is shown their later versions, one incarnation at a time. It repeats revocations and reductions, but never a
+/// grant, which may be an attacker's.
 /// </summary>
 internal sealed class RestoredAccess
 {
-    private const string Deleted = "it was deleted";
-
-    private static readonly string[] _tables = [SystemTables.Tokens, SystemTables.Roles, SystemTables.Issuers];
-
-    private readonly Dictionary<(string Table, string Name), Credential> _credentials = [];
+    private readonly Dictionary<(string Table, string Name), RestoredCredential> _credentials;
+    private readonly string _incarnation;
 
     // The later rows of $revoked. Without them, 'site check' would copy a revoked token back from another site.
     private readonly Dictionary<string, byte[]> _revokedAtSite = [];
     private readonly List<KnownAccess> _known = [];
     private bool _hasAddedRevision;
 
-    private RestoredAccess(IRowReader rows) => Position = rows.Position;
+    private RestoredAccess(IRowReader rows, string incarnation)
+    {
+        (Position, _incarnation, Lineage) = (rows.Position, incarnation, new Lineage(rows, incarnation));
+        _credentials = InheritedAccess
+            .Of(rows)
+            .ToDictionary(one => (one.Table, one.Name), one => new RestoredCredential(one));
+    }
 
     /// <summary>The position to which the rows were restored.</summary>
     public AppliedPosition Position { get; }
 
-    /// <summary>Reads restored rows. Returns null if they give nobody access.</summary>
-    public static RestoredAccess? Of(string folder)
+    public Lineage Lineage { get; }
+
+    /// <summary>What the new incarnation inherits.</summary>
+    public IEnumerable<InheritedAccess> Inherited => _credentials.Values.Select(one => one.Inherited);
+
+    /// <inheritdoc cref="Fork.Known"/>
+    public Dictionary<string, long> Known =>
+        _known.ToDictionary(one => one.History ?? _incarnation, one => one.Revision);
+
+    /// <summary>Reads the restored rows of an incarnation. Returns null if they give nobody access.</summary>
+    public static RestoredAccess? Of(string folder, string incarnation)
     {
         using var store = RowStore.Open(folder);
         using var rows = store.Read();
-        var access = new RestoredAccess(rows);
-        foreach (var table in _tables)
-        {
-            foreach (var row in rows.Range(table, KeyRange.All, rows.Position.Revision))
-            {
-                var name = Encoding.UTF8.GetString(row.Key.Span);
-                access._credentials[(table, name)] = new Credential(row.Created, row.Value.ToArray());
-            }
-        }
-
+        var access = new RestoredAccess(rows, incarnation);
         return access._credentials.Count > 0 ? access : null;
     }
 
-    /// <summary>Takes away what a later change has taken away.</summary>
+    /// <summary>Collects a later change.</summary>
     public void Observe(SystemChange later)
     {
         var name = Encoding.UTF8.GetString(later.Key);
@@ -60,36 +65,37 @@ internal sealed class RestoredAccess
                 _revokedAtSite[name] = later.Value;
             }
         }
-        else if (_credentials.GetValueOrDefault((later.Table, name)) is { Value: { } value } own)
+        else
         {
-            own.Lose(
-                later switch
-                {
-                    _ when later.Value is null || later.Created != own.Created => Reduction.Removal(Deleted),
-                    { Table: SystemTables.Tokens } => ReducedRights.OfToken(value, later.Value),
-                    { Table: SystemTables.Roles } => ReducedRights.OfRole(value, later.Value),
-                    _ => ReducedIssuer.Of(value, later.Value),
-                }
-            );
+            _credentials.GetValueOrDefault((later.Table, name))?.Add(later);
         }
     }
 
-    /// <summary>Takes away what later rows lack.</summary>
+    /// <summary>Collects what later rows have and lack.</summary>
     /// <param name="shared">The last revision that their history can have in common with the restored one.</param>
     /// <param name="incarnation">The name of their incarnation; null for the restored one.</param>
     public void Observe(IRowReader later, long shared, string? incarnation)
     {
-        var revision = later.Position.Revision;
+        var (revision, time) = (later.Position.Revision, later.Position.Time);
+
+        // Without a known start, the later rows are taken to descend from the restored ones.
+        var start = incarnation is null ? null : Lineage.FindKnownStart(later, incarnation);
         foreach (var ((table, name), own) in _credentials)
         {
             var key = Encoding.UTF8.GetBytes(name);
+            if (start is not null)
+            {
+                own.First = Lineage.VersionAtStart(later, start, table, name);
+            }
+
             if (later.Get(table, key, revision) is { } row)
             {
-                Observe(new SystemChange(revision, table, key, row.Created, row.Value.ToArray()));
+                own.Add(new SystemChange(row.Revision, time, table, key, row.Created, row.Value.ToArray()));
             }
-            else if (own.Value is not null && own.Created <= shared && MayHaveHad(later, table, key, own.Created))
+            else if (start is not null || (own.Created <= shared && MayHaveHad(later, table, key, own.Created)))
             {
-                own.Lose(Reduction.Removal(incarnation is null ? Deleted : $"the later {incarnation} lacks it"));
+                var absence = new SystemChange(revision, time, table, key, Created: 0, Value: null);
+                own.Add(absence, incarnation is null ? null : $"the later {incarnation} lacks it");
             }
         }
 
@@ -102,24 +108,34 @@ internal sealed class RestoredAccess
         }
     }
 
-    /// <summary>Records the last revision and time of an incarnation up to which no change was missed.</summary>
-    public void KnowUpTo(string? incarnation, long revision, DateTimeOffset time) =>
+    /// <summary>Repeats the reductions among what was collected of an incarnation.</summary>
+    /// <param name="incarnation">Its name; null for the restored one.</param>
+    /// <param name="revision">The last revision up to which no change was missed.</param>
+    /// <param name="time">The time of that revision.</param>
+    public void Conclude(string? incarnation, long revision, DateTimeOffset time)
+    {
+        foreach (var own in _credentials.Values)
+        {
+            own.RepeatReductions(incarnation ?? _incarnation);
+        }
+
         _known.Add(new KnownAccess(incarnation, revision, RestorableRange.Format(time)));
+    }
 
     /// <summary>Applies the reductions to the restored rows, as one more entry.</summary>
-    /// <returns>The position of the rows, and the state version that they need now.</returns>
-    public (AppliedPosition Position, int StateVersion) Store(string folder, int stateVersion)
+    /// <returns>The state version that the rows need now.</returns>
+    public int Store(string folder, int stateVersion)
     {
         // From this format on, the state machine itself records a revocation for the other sites.
         var recordsAtSite = stateVersion >= EntryFormats.OfHandovers;
         var format = Reduced
-            .Select(one => one.Value.Format)
+            .Select(one => one.Format)
             .Append(recordsAtSite ? EntryFormats.OfHandovers : EntryFormats.OfTransactions)
             .Max();
         var changes = Reduced
-            .Select(one => ChangeOf(one.Key.Table, one.Key.Name, one.Value.Value))
+            .Select(one => ChangeOf(one.Table, one.Name, one.Value))
             .Concat(
-                recordsAtSite ? _revokedAtSite.Select(one => ChangeOf(SystemTables.Revoked, one.Key, one.Value)) : []
+                recordsAtSite ? RevokedAtSite().Select(one => ChangeOf(SystemTables.Revoked, one.Key, one.Value)) : []
             );
         byte[][] transactions =
         [
@@ -129,14 +145,14 @@ internal sealed class RestoredAccess
         ];
         if (transactions is [])
         {
-            return (Position, stateVersion);
+            return stateVersion;
         }
 
         using var rows = RowStore.Open(folder);
         RevisionRaise.Apply(rows, transactions);
         _hasAddedRevision = true;
         var isRecorded = format >= BackupHeader.FirstRecordedStateVersion;
-        return (rows.Applied, isRecorded ? Math.Max(stateVersion, format) : stateVersion);
+        return isRecorded ? Math.Max(stateVersion, format) : stateVersion;
     }
 
     public void Print(TextWriter output)
@@ -174,19 +190,20 @@ internal sealed class RestoredAccess
     public AccessOutput Describe() =>
         new(
             _hasAddedRevision,
-            [
-                .. Reduced.Select(one => new LostAccess(
-                    one.Key.Table[1..^1],
-                    one.Key.Name,
-                    one.Value.Value is null,
-                    one.Value.Reasons
-                )),
-            ],
+            [.. Reduced.Select(one => new LostAccess(one.Table[1..^1], one.Name, one.Value is null, one.Reasons))],
             _known
         );
 
-    private IEnumerable<KeyValuePair<(string Table, string Name), Credential>> Reduced =>
-        _credentials.Where(one => one.Value.Reasons.Length > 0);
+    private IEnumerable<RestoredCredential> Reduced => _credentials.Values.Where(one => one.Reasons.Length > 0);
+
+    // A later incarnation may list a user or an issuer that the restored one has created again before the target.
+    private IEnumerable<KeyValuePair<string, byte[]>> RevokedAtSite() =>
+        _revokedAtSite.ExceptBy(
+            from own in _credentials.Values
+            where own is { Table: not SystemTables.Roles, Value: not null }
+            select Revocations.KeyOf(own.Name, JsonElement.Parse(own.Value)),
+            one => one.Key
+        );
 
     /// <summary>A test copy of an older backup has used the row's revision for something else.</summary>
     private static bool MayHaveHad(IRowReader later, string table, byte[] key, long created) =>
@@ -196,29 +213,6 @@ internal sealed class RestoredAccess
         value is null
             ? new Operation.Delete(table, Encoding.UTF8.GetBytes(name))
             : new Operation.Put(table, Encoding.UTF8.GetBytes(name), value, SystemTables.ContentType);
-
-    /// <summary>A token, a role or an issuer.</summary>
-    private sealed class Credential(long created, byte[] restored)
-    {
-        /// <summary>The revision that created its row. A row with another one has only the same name.</summary>
-        public long Created => created;
-
-        /// <summary>What is left of its row; null if it is revoked.</summary>
-        public byte[]? Value { get; private set; } = restored;
-
-        public byte Format { get; private set; }
-
-        public string[] Reasons { get; private set; } = [];
-
-        public void Lose(Reduction reduction)
-        {
-            if (reduction.Reasons.Count > 0)
-            {
-                (Value, Format) = (reduction.Value, reduction.Format);
-                Reasons = [.. Value is null ? reduction.Reasons : Reasons.Union(reduction.Reasons)];
-            }
-        }
-    }
 }
 
 /// <summary>The field <c>access</c> of <c>backup restore --json</c>.</summary>

@@ -102,10 +102,12 @@ public sealed class BackupCommandTests : IAsyncLifetime
                 Data,
                 [new Member("n1", new Uri("http://127.0.0.1:9001"), new("127.0.0.1", 9002))]
             );
-            Assert.Equal(_reached, storage.Rows.Applied);
+
+            // One more entry records the fork.
+            Assert.Equal(_reached with { Index = _reached.Index + 1 }, storage.Rows.Applied);
             Assert.Equal(5, storage.Newest.Configuration.StateVersion);
             Assert.Equal(
-                (_reached.Index, _reached.Term),
+                (_reached.Index + 1, _reached.Term),
                 (storage.Log.LastIndex, storage.Log.TermAt(storage.Log.LastIndex))
             );
             Assert.Equal(BackupFiles.Header.CurrentTerm, storage.Votes.Term);

@@ -98,6 +98,12 @@ public sealed class CutOffTests : IAsyncLifetime
     public async Task Cut_off_restore_is_whole_or_unusable_and_leaves_the_backup_intact()
     {
         var (backup, reached) = await BackUpAsync();
+
+        // One more entry records the fork.
+        reached = reached with
+        {
+            Index = reached.Index + 1,
+        };
         var before = await File.ReadAllBytesAsync(backup, TestContext.Current.CancellationToken);
         var met = new HashSet<string>();
         foreach (var (number, cut) in Cuts("identity.json").Index())

@@ -19,7 +19,7 @@ using static RaftCluster.Tests.StateMachine.Entries;
 namespace RaftCluster.Tests.Node.Tools.Offline;
 
 /// <summary>A restore repeats the later revocations and reductions of rights, and no later grant.</summary>
-public sealed class RestoredAccessTests : IDisposable
+public sealed partial class RestoredAccessTests : IDisposable
 {
     private const string Tokens = SystemTables.Tokens;
 
@@ -394,16 +394,16 @@ public sealed class RestoredAccessTests : IDisposable
                 $"'rules':[{Own}],'subjectLimits':{{'a':{{'open':1}},'b':{{'open':999}}}}",
                 $"'rules':[{Own}],'subjectLimits':{{'a':{{'open':1}}}}"
             ),
-            (Keys(0, 1), Keys(1), Keys(1)),
-            (Keys(0), Keys(1), null),
+            (KeySet(0, 1), KeySet(1), KeySet(1)),
+            (KeySet(0), KeySet(1), null),
             ("'deny':[]", "'keysUrl':'https://other.example/keys'", null),
             ("'deny':[]", "'audience':'other'", null),
         ];
 
         await RestoreBeforeAsync(
             SystemTables.Issuers,
-            [.. cases.Select(one => IssuerOf(one.Before)), IssuerOf("'deny':[]", fetched: Keys(0, 1))],
-            [.. cases.Select(one => IssuerOf(one.Later)), IssuerOf("'deny':[]", fetched: Keys(1))]
+            [.. cases.Select(one => IssuerOf(one.Before)), IssuerOf("'deny':[]", fetched: KeySet(0, 1))],
+            [.. cases.Select(one => IssuerOf(one.Later)), IssuerOf("'deny':[]", fetched: KeySet(1))]
         );
 
         var left = Restored(SystemTables.Issuers).ToDictionary(one => one.Key, one => JsonNode.Parse(one.Value)!);
@@ -415,9 +415,6 @@ public sealed class RestoredAccessTests : IDisposable
         }
 
         Assert.Equal("b", (string?)Assert.Single(left[$"{cases.Length}"]["fetched"]!["keys"]!.AsArray())!["kid"]);
-
-        static string Keys(params int[] which) =>
-            $"'keys':{{'keys':[{string.Join(',', which.Select(at => _keys[at]))}]}}";
     }
 
     [Fact]

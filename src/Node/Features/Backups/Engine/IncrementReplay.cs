@@ -6,9 +6,10 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Features.Backups;
 
 /// <summary>A row of a system table, as a revision has left it.</summary>
+/// <param name="Time">A time by which the change was made, in microseconds since 1970.</param>
 /// <param name="Created">The revision that created the row.</param>
 /// <param name="Value">Null if it was deleted.</param>
-internal sealed record SystemChange(long Revision, string Table, byte[] Key, long Created, byte[]? Value);
+internal sealed record SystemChange(long Revision, long Time, string Table, byte[] Key, long Created, byte[]? Value);
 
 /// <summary>
 /// Applies an incremental backup to a store during a restore, or only checks that it is complete. Its records are
@@ -205,11 +206,11 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                     var contentType = ReadBytes(ReadByte());
                     var value = ReadBytes(ReadUInt32());
                     store?.Write(operation, table, key, version, contentType, value);
-                    Report(transaction.Revision, table, key, version.Created, value);
+                    Report(transaction, table, key, version.Created, value);
                     break;
                 case ChangeOperation.Delete:
                     store?.Remove(table, key);
-                    Report(transaction.Revision, table, key, created: 0, value: null);
+                    Report(transaction, table, key, created: 0, value: null);
                     break;
                 case ChangeOperation.Clear:
                     var end = ReadKey();
@@ -224,11 +225,13 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
         store?.Complete();
     }
 
-    private void Report(long revision, byte[] table, byte[] key, long created, byte[]? value)
+    private void Report(in RecordedTransaction by, byte[] table, byte[] key, long created, byte[]? value)
     {
         if (table is [(byte)'$', ..])
         {
-            OnSystemChange?.Invoke(new SystemChange(revision, Encoding.UTF8.GetString(table), key, created, value));
+            OnSystemChange?.Invoke(
+                new SystemChange(by.Revision, by.Time, Encoding.UTF8.GetString(table), key, created, value)
+            );
         }
     }
 
