@@ -13,8 +13,10 @@ const servers: ChildProcess[] = []
 
 export const kubeconfig = join(scratch, 'kubeconfig')
 
-/** Starts the real kube-apiserver on loopback. No controller and no kubelet runs. */
-export async function startApiServer(): Promise<void> {
+/** Starts the real kube-apiserver on loopback. By default it turns off the admission plugins that need controllers. */
+export async function startApiServer(
+  options = ['--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection'],
+): Promise<void> {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   writeFileSync(join(scratch, 'accounts.key'), privateKey.export({ type: 'sec1', format: 'pem' }))
   writeFileSync(join(scratch, 'tokens'), `${token},admin,1,system:masters\n`)
@@ -31,8 +33,7 @@ export async function startApiServer(): Promise<void> {
     '--endpoint-reconciler-type=none', '--cert-dir=.', '--token-auth-file=tokens', '--authorization-mode=RBAC',
     '--service-cluster-ip-range=10.96.0.0/16', '--service-account-issuer=https://127.0.0.1',
     '--service-account-key-file=accounts.key', '--service-account-signing-key-file=accounts.key',
-    // These two rely on controllers.
-    '--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection',
+    ...options,
   ]))
   await until(() => call('GET', '/readyz'))
 }

@@ -38,15 +38,15 @@ export async function kill(server: ChildProcess): Promise<void> {
 }
 
 /** Repeats a check until it passes. Its last failure is the cause of a timeout. */
-export async function until(check: () => Promise<unknown>): Promise<void> {
-  const deadline = performance.now() + 120_000
+export async function until(check: () => Promise<unknown>, seconds = 120, pause = 200): Promise<void> {
+  const deadline = performance.now() + seconds * 1000
   for (;;) {
     try {
       await check()
       return
     } catch (error) {
       if (performance.now() > deadline) throw error
-      await setTimeout(200)
+      await setTimeout(pause)
     }
   }
 }

@@ -9,7 +9,7 @@ import { decode, find, parse, variable, type Job } from './objects.js'
 import { root, until } from './programs.js'
 import { Release, template } from './release.js'
 
-before(startApiServer)
+before(() => startApiServer())
 after(stopApiServer)
 
 const secretsOf = (release: Release) =>
