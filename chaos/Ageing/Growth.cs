@@ -51,10 +51,10 @@ internal sealed class Growth(string name, double noise)
             Enumerable.Range(0, 4).Select(quarter => MedianOf(quarter).ToString("0.##", CultureInfo.InvariantCulture))
         );
 
-    private double MedianOf(int quarter) =>
+    public double MedianOf(int quarter) =>
         MedianOf(_samples[(_samples.Count * quarter / 4)..(_samples.Count * (quarter + 1) / 4)]);
 
-    private static double MedianOf(IEnumerable<double> values)
+    public static double MedianOf(IEnumerable<double> values)
     {
         var sorted = values.Order().ToList();
         return (sorted[(sorted.Count - 1) / 2] + sorted[sorted.Count / 2]) / 2;

@@ -156,7 +156,7 @@ internal sealed record Judgement(
         Check("both sides of a partition accept w=1", sides.Sum(side => side.Length), QuorumChecks.GoOn(sides));
         Check(
             "replicas converge",
-            Workload.Leaderless.Count(table => history.Of(table).Any()),
+            Workload.Leaderless.Append(Workload.Sharded).Count(table => history.Of(table).Any()),
             (history.End?.Violations ?? []).Where(IsOfCopies).Select(Ended)
         );
         Check(
@@ -183,11 +183,24 @@ internal sealed record Judgement(
         );
         if (history.Samples is [_, ..] samples)
         {
-            Check(
-                "memory, open files, disk use and latency level off",
-                LevelCheck.IsLongEnough(samples) ? samples.Count(sample => sample.Period >= SoakPeriod.Recovery) : 0,
-                LevelCheck.Judge(samples, unjudged.Add)
+            CheckOf(
+                Workload.Sharded,
+                "sharded rows keep their additions, and expire on time",
+                operations => MergedCheck.Judge(operations, history.Faults)
             );
+            var sites = history.Sites ?? new(0, [], 0, []);
+            Check("sites converge, keep their writes and add up", sites.Writes, sites.Violations.Select(Ended));
+            Check("shared rows expire on time", sites.ExpiryReads, sites.ExpiryViolations.Select(Ended));
+            if (sites.Writes == 0 || sites.ExpiryReads == 0)
+            {
+                unjudged.Add("the shared tables were not checked, or nothing happened in them");
+            }
+
+            var healed = LevelCheck.IsLongEnough(samples)
+                ? samples.Count(sample => sample.Period >= SoakPeriod.Recovery)
+                : 0;
+            Check("resource use, tombstones and latency level off", healed, LevelCheck.Judge(samples, unjudged.Add));
+            Check("latency stays within a quarter of its start", healed, LevelCheck.Slowdowns(samples, unjudged.Add));
             Check(
                 "lasting faults fire their alerts",
                 samples.Count(sample => sample.Fault is not null),

@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using RaftCluster.Chaos.Checks;
 
 namespace RaftCluster.Chaos.History;
 
@@ -13,6 +14,7 @@ namespace RaftCluster.Chaos.History;
 [JsonDerivedType(typeof(ProgressRecord), "progress")]
 [JsonDerivedType(typeof(CommandRecord), "command")]
 [JsonDerivedType(typeof(SampleRecord), "sample")]
+[JsonDerivedType(typeof(SitesRecord), "sites")]
 [JsonDerivedType(typeof(EndRecord), "end")]
 internal abstract record HistoryRecord;
 
@@ -186,4 +188,7 @@ internal sealed record EndRecord : HistoryRecord
 /// <param name="Subject">What it concerns.</param>
 /// <param name="Expected">The expected result.</param>
 /// <param name="Found">The actual result.</param>
-internal sealed record EndViolation(string Promise, string Subject, string Expected, string Found);
+internal sealed record EndViolation(string Promise, string Subject, string Expected, string Found)
+{
+    public static EndViolation Of(Violation each) => new($"{each.Promise}", each.Subject, each.Expected, each.Found);
+}

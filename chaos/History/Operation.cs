@@ -88,7 +88,7 @@ internal sealed record Operation : HistoryRecord
 
     /// <summary>Whether it needed no leader, so that its success says nothing of Raft.</summary>
     [JsonIgnore]
-    public bool IsLeaderless => History.Workload.Leaderless.Contains(Workload);
+    public bool IsLeaderless => Workload == History.Workload.Sharded || History.Workload.Leaderless.Contains(Workload);
 
     /// <summary>Why it failed, or is unknown.</summary>
     public string? Error { get; init; }

@@ -37,6 +37,9 @@ internal sealed class RunHistory
                 case SampleRecord sample:
                     Samples.Add(sample);
                     break;
+                case SitesRecord sites:
+                    Sites = sites;
+                    break;
                 case EndRecord end:
                     End = end;
                     break;
@@ -69,6 +72,9 @@ internal sealed class RunHistory
 
     /// <summary>The samples of a soak test, in order; empty for other runs.</summary>
     public List<SampleRecord> Samples { get; } = [];
+
+    /// <summary>The result of a soak test's shared tables; null if they were not checked.</summary>
+    public SitesRecord? Sites { get; }
 
     /// <summary>The end of the user's command; null if there was none.</summary>
     public CommandRecord? Command { get; }

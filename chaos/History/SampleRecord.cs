@@ -41,3 +41,15 @@ internal sealed record SampleRecord : HistoryRecord
     /// <summary>New violations that only the last record would have, in case the run never writes that.</summary>
     public IReadOnlyList<string>? Violations { get; init; }
 }
+
+/// <summary>What a soak test found in its shared tables, whose requests are not in the history.</summary>
+/// <param name="Writes">How many acknowledged writes were checked.</param>
+/// <param name="Violations">What is wrong with the rows and counters of the sites.</param>
+/// <param name="ExpiryReads">How many reads had to find a row that expires, or had to miss it.</param>
+/// <param name="ExpiryViolations">The rows that expired at a wrong time, or never.</param>
+internal sealed record SitesRecord(
+    int Writes,
+    IReadOnlyList<EndViolation> Violations,
+    int ExpiryReads,
+    IReadOnlyList<EndViolation> ExpiryViolations
+) : HistoryRecord;

@@ -59,6 +59,9 @@ internal static class Workload
     /// </summary>
     public const string Merged = "merged";
 
+    /// <summary>As <see cref="Merged"/>, in a table that stores each row on two members. Only a soak test has it.</summary>
+    public const string Sharded = "sharded";
+
     /// <summary>Rows without a leader that are written once, a question before its answer, and listed.</summary>
     public const string Dialogue = "dialogue";
 
@@ -68,7 +71,7 @@ internal static class Workload
     /// <summary>Large rows that are overwritten repeatedly to make the logs grow. They are never read.</summary>
     public const string Filler = "filler";
 
-    /// <summary>The workloads that need no leader. Each has a table of its name.</summary>
+    /// <summary>The workloads of every run that need no leader. Each has a table of its name.</summary>
     public static readonly IReadOnlyList<string> Leaderless =
     [
         Copied,

@@ -2,6 +2,7 @@ using RaftCluster.Chaos.Checks;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.History;
+using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Leaderless;
 
@@ -34,8 +35,8 @@ internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyLis
         );
 
     /// <summary>Whether a node's own replicas of all these tables are complete.</summary>
-    public static async Task<bool> IsCompleteAsync(NodeProcess node) =>
-        (await Task.WhenAll(Workload.Leaderless.Select(table => CopiesAsync(node, table)))).All(copies =>
+    public static async Task<bool> IsCompleteAsync(ClientWorld world, NodeProcess node) =>
+        (await Task.WhenAll(world.LeaderlessTables.Select(table => CopiesAsync(node, table)))).All(copies =>
             copies.Any(copy => copy.Node == node.Id && copy.Hash is not null)
         );
 
@@ -43,13 +44,14 @@ internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyLis
     protected override async Task StepAsync(CancellationToken stop)
     {
         string? flaw = null;
-        if (!await Until.IsAsync(_bound, async () => (flaw = await FindFlawAsync()) is null))
+        var bound = _bound + context.World.PurgeTime;
+        if (!await Until.IsAsync(bound, async () => (flaw = await FindFlawAsync()) is null))
         {
             context.Violate(
                 new Violation(
                     Promise.CopiesConverge,
                     WorkloadName,
-                    $"complete and equal copies within {_bound.TotalSeconds} s of the last healing",
+                    $"complete and equal copies within {bound.TotalSeconds} s of the last healing",
                     flaw!
                 )
             );
@@ -109,9 +111,9 @@ internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyLis
 
     private async Task<string?> FindFlawAsync()
     {
-        if (context.World.IsPlaced)
+        if (ReplicasOf(context.World, WorkloadName) is { } replicas)
         {
-            var flaw = await PlacedAudit.FindFlawAsync(context.Nodes, WorkloadName, rows);
+            var flaw = await PlacedAudit.FindFlawAsync(context.Nodes, WorkloadName, replicas, rows);
 
             // Inspecting takes many requests, which would slow the moves down.
             await Task.Delay(flaw is null ? TimeSpan.Zero : TimeSpan.FromSeconds(1), CancellationToken.None);

@@ -17,26 +17,32 @@ internal abstract class CopyClient(ClientWorld world, Random chance, string work
     /// <summary>The quorum of a write for which one disk is enough.</summary>
     public const string ToOne = "w=1";
 
+    /// <summary>How many members store each row of a table; null if it is not sharded.</summary>
+    public static int? ReplicasOf(ClientWorld world, string table) =>
+        table == Workload.Sharded ? 2
+        : world.IsPlaced ? 3
+        : null;
+
     /// <summary>Defines the tables.</summary>
     /// <returns>Whether the program knows such tables: an older one does not.</returns>
     /// <exception cref="HarnessException">No node accepted the definition, although no fault is active yet.</exception>
     public static async Task<bool> DefineAsync(ClientWorld world)
     {
-        foreach (var table in Workload.Leaderless)
+        foreach (var table in world.LeaderlessTables)
         {
             var definition = table switch
             {
                 Workload.Recorded => """{"leaderless":{},"conflicts":"record"}""",
-                Workload.Merged => """
+                Workload.Merged or Workload.Sharded => """
                     {"leaderless":{},"conflicts":"merge","columns":[
                     {"name":"n","type":"number","merge":"sum","default":0},{"name":"tags","type":"array","merge":"set","default":[]}]}
                     """,
                 _ => """{"leaderless":{},"conflicts":"newest"}""",
             };
-            definition = world.IsPlaced
+            definition = ReplicasOf(world, table) is { } replicas
                 ? definition.Replace(
                     "\"leaderless\":{}",
-                    "\"leaderless\":{\"n\":3,\"partitions\":8}",
+                    $"\"leaderless\":{{\"n\":{replicas},\"partitions\":8}}",
                     StringComparison.Ordinal
                 )
                 : definition;

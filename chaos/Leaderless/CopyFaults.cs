@@ -84,7 +84,7 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Ne
             await Restart.RunAsync(context, [node], chance, report);
         }
 
-        return await CopyAudit.IsCompleteAsync(node);
+        return await CopyAudit.IsCompleteAsync(context.World, node);
     }
 }
 

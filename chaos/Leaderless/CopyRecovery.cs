@@ -144,6 +144,8 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
             "--compare-every",
             "1s",
             "--exit-with-parent",
+            // The recovered cluster runs on loopback, without the tokens that protect a soak test's data.
+            "--insecure",
             .. more,
         ];
         var node = new NodeProcess(

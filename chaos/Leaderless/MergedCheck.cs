@@ -32,6 +32,14 @@ internal static class MergedCheck
             .Take(1)
         select violation;
 
+    /// <summary>Whether a clock fault may have moved an expiry between two moments.</summary>
+    public static bool WasClockWrong(IEnumerable<FaultRecord> faults, long from, long to) =>
+        faults.Any(fault =>
+            fault.Fault.StartsWith("clock", StringComparison.Ordinal)
+            && fault.Begin < to + AfterWrongClock
+            && fault.End > from - AfterWrongClock
+        );
+
     private static Violation? Judge(Operation read, List<Operation> adds, List<Removal> removals)
     {
         using var row = JsonDocument.Parse(read.Result ?? """{"n":0,"tags":[]}""");
@@ -90,14 +98,7 @@ internal static class MergedCheck
         }
 
         var (earliest, latest) = (write.Begin + (1000 * ttl) - Margin, write.End + (1000 * ttl) + Margin);
-        var isOnTime =
-            !write.IsOpen
-            && !adds.Exists(add => add.IsOpen)
-            && !faults.Any(fault =>
-                fault.Fault.StartsWith("clock", StringComparison.Ordinal)
-                && fault.Begin < latest + AfterWrongClock
-                && fault.End > write.Begin - AfterWrongClock
-            );
+        var isOnTime = !write.IsOpen && !adds.Exists(add => add.IsOpen) && !WasClockWrong(faults, write.Begin, latest);
         return isOnTime ? new Removal(write, earliest, latest) : new Removal(write, write.Begin, long.MaxValue);
     }
 

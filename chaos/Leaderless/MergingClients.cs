@@ -6,8 +6,8 @@ namespace RaftCluster.Chaos.Leaderless;
 /// <summary>
 /// Adds to a merged row that a few clients share, reads it and deletes it. Some additions continue in a partition.
 /// </summary>
-internal sealed class MergingClient(ClientWorld world, Random chance, RotatingKey rows)
-    : CopyClient(world, chance, Workload.Merged)
+internal sealed class MergingClient(ClientWorld world, Random chance, string workload, RotatingKey rows)
+    : CopyClient(world, chance, workload)
 {
     /// <inheritdoc/>
     protected override int MostRest => 100;
@@ -31,8 +31,8 @@ internal sealed class MergingClient(ClientWorld world, Random chance, RotatingKe
 /// <summary>
 /// Lets merged rows expire, and then adds to them again. Nothing from before the expiry may reappear.
 /// </summary>
-internal sealed class ExpiringClient(ClientWorld world, Random chance, int number)
-    : CopyClient(world, chance, Workload.Merged)
+internal sealed class ExpiringClient(ClientWorld world, Random chance, string workload, int number)
+    : CopyClient(world, chance, workload)
 {
     private const long TtlMs = 1500;
 
@@ -54,7 +54,7 @@ internal sealed class ExpiringClient(ClientWorld world, Random chance, int numbe
             return;
         }
 
-        var row = $"expiring-{number}-{++_made}";
+        var row = $"{WorkloadName}-expiring-{number}-{++_made}";
         await AddAsync(row);
         var last = await AddAsync(row, ttlMs: TtlMs);
         await GetAsync(row);

@@ -69,7 +69,7 @@ internal sealed class OldCopyFault(string name, string what, bool isWhole = fals
         }
 
         node.Start();
-        if (!await Until.IsAsync(_bound, () => IsBackAsync(node)))
+        if (!await Until.IsAsync(_bound, () => IsBackAsync(context, node)))
         {
             context.Violate(
                 new Violation(
@@ -88,7 +88,7 @@ internal sealed class OldCopyFault(string name, string what, bool isWhole = fals
     /// <summary>
     /// Restarts a node that exited because of its old folder, and checks whether it has been refilled.
     /// </summary>
-    public static async Task<bool> IsBackAsync(NodeProcess node)
+    private static async Task<bool> IsBackAsync(FaultContext context, NodeProcess node)
     {
         if (node.ExitCode == FailStops.Corrupt)
         {
@@ -97,7 +97,7 @@ internal sealed class OldCopyFault(string name, string what, bool isWhole = fals
 
         // The first request waits until the node has met another one.
         return await PlacementCalls.GetAsync(node, Workload.Deleted, "rows?limit=1") is not null
-            && await CopyAudit.IsCompleteAsync(node)
+            && await CopyAudit.IsCompleteAsync(context.World, node)
             && await PlacementCalls.SendAsync(node, "GET", "/readyz") is { Status: 200 };
     }
 

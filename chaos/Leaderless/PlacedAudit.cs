@@ -6,16 +6,16 @@ namespace RaftCluster.Chaos.Leaderless;
 /// <summary>Checks that each row of a placed table is on exactly its owners. Its requests trigger no repair.</summary>
 internal static class PlacedAudit
 {
-    private const int Copies = 3;
-
     /// <summary>Queries each owner for its local replica of each row, and each member for its number of rows.</summary>
     /// <param name="nodes">All members.</param>
     /// <param name="table">The table.</param>
+    /// <param name="replicas">How many members store each row.</param>
     /// <param name="rows">Every key that a client has used.</param>
     /// <returns>What is wrong; null for nothing.</returns>
     public static async Task<string?> FindFlawAsync(
         IReadOnlyList<NodeProcess> nodes,
         string table,
+        int replicas,
         IReadOnlyList<string> rows
     )
     {
@@ -45,7 +45,7 @@ internal static class PlacedAudit
                     .Select(node => PlacementCalls.SendAsync(node, "GET", $"/v1/tables/{table}/rows/{row}?r=1"))
             );
             var shown = Array.ConvertAll(answers, answer => (answer?.Status, answer?.Status == 200 ? answer.Text : ""));
-            if (shown.Length != Copies || shown.Distinct().Count() > 1 || shown[0].Status is not (200 or 404))
+            if (shown.Length != replicas || shown.Distinct().Count() > 1 || shown[0].Status is not (200 or 404))
             {
                 return $"{row} is held by {string.Join(' ', holders)}, which show {string.Join(' ', shown)}";
             }

@@ -151,7 +151,7 @@ internal sealed class ChaosRun : IAsyncDisposable
                     .. options.Application is null ? _options : [],
                     .. options.Slow ? _slowOptions : [],
                     .. network.Options,
-                    .. options.Application is null ? await NewerOptionsAsync(program, options.Slow) : [],
+                    .. options.Application is null ? await NewerOptionsAsync(program, options.CompareEvery) : [],
                     .. options.NodeOptions,
                 ],
                 OptionsOf = options.Soak is { } soak ? soak.OptionsOf : null,
@@ -172,6 +172,10 @@ internal sealed class ChaosRun : IAsyncDisposable
             World = new ClientWorld(group.Nodes, journal)
             {
                 IsPlaced = options.Placed,
+                LeaderlessTables = options.Soak is null
+                    ? Workload.Leaderless
+                    : [.. Workload.Leaderless, Workload.Sharded],
+                PurgeTime = options.Soak is null ? TimeSpan.Zero : 4 * options.CompareEvery,
                 Replicas = group.Replicas,
                 UsesIndexes = options.Indexes,
                 Rest = options.Rest,
@@ -297,17 +301,7 @@ internal sealed class ChaosRun : IAsyncDisposable
                 new EndRecord
                 {
                     At = Journal.Now,
-                    Violations =
-                    [
-                        .. _violations
-                            .Distinct()
-                            .Select(each => new EndViolation(
-                                each.Promise.ToString(),
-                                each.Subject,
-                                each.Expected,
-                                each.Found
-                            )),
-                    ],
+                    Violations = [.. _violations.Distinct().Select(EndViolation.Of)],
                     Unjudged = _unjudged,
                     ExtraTime = (long)Context.ExtraTime.TotalMicroseconds,
                 }
@@ -337,9 +331,9 @@ internal sealed class ChaosRun : IAsyncDisposable
     /// The options that purge tombstones within a run and allow the webhook receiver, unless the program is too old for
     /// them.
     /// </summary>
-    private static async Task<string[]> NewerOptionsAsync(NodeProgram program, bool isSlow)
+    private static async Task<string[]> NewerOptionsAsync(NodeProgram program, TimeSpan compareEvery)
     {
-        string[] sweep = ["--compare-every", isSlow ? "10s" : "2s"];
+        string[] sweep = ["--compare-every", $"{compareEvery.TotalSeconds}s"];
         return
         [
             .. await HasOptionsAsync(program, sweep) ? sweep : [],

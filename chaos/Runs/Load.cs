@@ -86,9 +86,13 @@ internal sealed class Load : IDisposable
             );
             _clients.Add(new VersionsClient(world, Next()));
             _clients.Add(new DeletingClient(world, Next(), group));
-            var merged = Rows(Workload.Merged);
-            _clients.AddRange(Enumerable.Range(0, 2).Select(_ => new MergingClient(world, Next(), merged)));
-            _clients.Add(new ExpiringClient(world, Next(), group));
+            foreach (var name in world.LeaderlessTables.Intersect([Workload.Merged, Workload.Sharded]))
+            {
+                var merged = Rows(name);
+                _clients.AddRange(Enumerable.Range(0, 2).Select(_ => new MergingClient(world, Next(), name, merged)));
+                _clients.Add(new ExpiringClient(world, Next(), name, group));
+            }
+
             var dialogue = new Dialogue(group);
             _clients.Add(new SpeakingClient(world, Next(), dialogue));
             _clients.Add(new ListeningClient(world, Next(), dialogue));

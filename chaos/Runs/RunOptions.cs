@@ -68,6 +68,13 @@ internal sealed record RunOptions
     /// <summary>The multiplier for the clients' pauses. In a soak test, it bounds the size of the history.</summary>
     public int Rest => Soak is null ? (Slow ? 15 : 1) : (Slow ? 40 : 15);
 
+    /// <summary>
+    /// How often nodes compare and sweep their leaderless tables. Each pass reads all rows, so a soak test, whose tables
+    /// grow for long, has few. With the default of an hour, it would never see a tombstone dropped.
+    /// </summary>
+    public TimeSpan CompareEvery =>
+        TimeSpan.FromSeconds(Math.Max(Slow ? 10 : 2, Soak is null ? 0 : (int)(60 * (Time / SoakRun.FullTime))));
+
     /// <summary>The command line that repeats it.</summary>
     public string Command => Soak is null ? RunLine : SoakLine;
 

@@ -38,7 +38,10 @@ internal sealed class SiteLinks : IDisposable
                     "PUT",
                     $"/v1/sites/{link.To.Name}",
                     "{\"urls\":["
-                        + string.Join(',', link.Doors.Select(static door => $"\"http://127.0.0.1:{door.Port}\""))
+                        + string.Join(
+                            ',',
+                            link.Doors.Select(door => $"\"{link.To.Nodes[0].Http.Scheme}://127.0.0.1:{door.Port}\"")
+                        )
                         + "]}"
                 )
             )

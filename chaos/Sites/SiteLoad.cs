@@ -7,8 +7,7 @@ namespace RaftCluster.Chaos.Sites;
 /// <summary>Runs the clients of all sites, and defines the tables that they write.</summary>
 internal sealed class SiteLoad(
     IReadOnlyList<Site> sites,
-    IReadOnlyList<SiteWorker> workers,
-    SiteUsers users,
+    IReadOnlyList<Func<Random, Task>> furtherSteps,
     SiteHistory history,
     Random seeds
 )
@@ -51,6 +50,23 @@ internal sealed class SiteLoad(
 
     public static IReadOnlyList<string> Tables { get; } = [.. Traced, Left, Right, Sums, Lives, Home, Marks];
 
+    /// <summary>The multiplier for the clients' pauses.</summary>
+    public int Rest { get; init; } = 1;
+
+    /// <summary>Creates the tables at the first site.</summary>
+    public static async Task DefineAsync(IReadOnlyList<Site> sites)
+    {
+        foreach (var table in Tables)
+        {
+            _ = await sites[0].InsistAsync("PUT", $"/v1/tables/{table}", Definition(table, sites));
+        }
+
+        foreach (var key in (string[])["count", "marks"])
+        {
+            _ = await sites[0].InsistAsync("PUT", $"/v1/tables/{Sums}/rows/{key}", """{"v":0,"marks":{}}""");
+        }
+    }
+
     /// <summary>A table's definition.</summary>
     public static string Definition(string table, IReadOnlyList<Site> sites)
     {
@@ -84,8 +100,7 @@ internal sealed class SiteLoad(
             .. sites.Select(site => RepeatAsync(chance => TransactAsync(site, chance), end.Token)),
             .. sites.Select(site => RepeatAsync(chance => LiveAsync(site, chance), end.Token)),
             .. sites.Where(_ => usesHome).Select(site => RepeatAsync(chance => UseHomeAsync(site, chance), end.Token)),
-            .. users.Steps.Select(step => RepeatAsync(step, end.Token)),
-            .. workers.Select(worker => RepeatAsync(_ => worker.WorkAsync(), end.Token)),
+            .. furtherSteps.Select(step => RepeatAsync(step, end.Token)),
         ];
         try
         {
@@ -103,7 +118,7 @@ internal sealed class SiteLoad(
         for (
             var chance = new Random(seeds.Next());
             !end.IsCancellationRequested;
-            await Until.PassedAsync(TimeSpan.FromMilliseconds(chance.Next(10, 90)), end)
+            await Until.PassedAsync(TimeSpan.FromMilliseconds(Rest * chance.Next(10, 90)), end)
         )
         {
             await step(chance);

@@ -53,7 +53,8 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         _workers.AddRange(_sites.Select(static site => new SiteWorker(site)));
         await Task.WhenAll(_workers.Select(static worker => worker.SubscribeAsync()));
         _users = new SiteUsers(_sites);
-        var load = new SiteLoad(_sites, _workers, _users, _history, new Random(_chance.Next()));
+        var working = _workers.Select(worker => (Func<Random, Task>)(_ => worker.WorkAsync()));
+        var load = new SiteLoad(_sites, [.. _users.Steps, .. working], _history, new Random(_chance.Next()));
         var second = _sites[1];
         var failovers = new SiteFailovers(_sites, _users, links, new Random(_chance.Next()));
         if (cycles is not null)
@@ -161,16 +162,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
 
     private async Task ShareAsync(SiteLinks links)
     {
-        foreach (var table in SiteLoad.Tables)
-        {
-            _ = await _sites[0].InsistAsync("PUT", $"/v1/tables/{table}", SiteLoad.Definition(table, _sites));
-        }
-
-        foreach (var key in (string[])["count", "marks"])
-        {
-            _ = await _sites[0].InsistAsync("PUT", $"/v1/tables/{SiteLoad.Sums}/rows/{key}", """{"v":0,"marks":{}}""");
-        }
-
+        await SiteLoad.DefineAsync(_sites);
         await links.LinkAsync();
         if (await RestAsync(TimeSpan.FromSeconds(1)) is { } restless)
         {

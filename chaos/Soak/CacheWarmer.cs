@@ -14,8 +14,9 @@ internal static class CacheWarmer
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(30);
 
     /// <summary>Each size exceeds what that store keeps in memory, with the heap of <see cref="SoakSetup"/>.</summary>
-    public static async Task RunAsync(NodeGroup group)
+    public static async Task RunAsync(NodeGroup group, NodeProcess otherSite)
     {
+        await FillAsync([otherSite], $"/v1/kv/{LedgerClient.FillerPrefix}", mebibytes: 60);
         await FillAsync([.. group.Nodes, .. group.Replicas], $"/v1/kv/{LedgerClient.FillerPrefix}", mebibytes: 60);
         await FillAsync(group.Nodes, $"/v1/tables/{Workload.Copied}/rows/", mebibytes: 40);
     }

@@ -8,9 +8,11 @@ namespace RaftCluster.Chaos.Soak;
 internal static class LevelCheck
 {
     /// <summary>In less time, caches are still filling and little history has expired.</summary>
-    private const int MinMinutes = 16;
+    public const int MinMinutes = 16;
 
     private const int MinSamples = 8;
+
+    private const double MaxSlowdown = 1.25;
 
     public static bool IsLongEnough(IReadOnlyList<SampleRecord> samples) =>
         Healed(samples) is { Count: >= MinSamples } healed
@@ -24,13 +26,44 @@ internal static class LevelCheck
             return [];
         }
 
-        return [.. Growths(samples, undecided).Select(growth => growth.Check()).OfType<Violation>()];
+        return [.. Growths(samples, undecided).Select(each => each.Growth.Check()).OfType<Violation>()];
     }
 
-    /// <summary>The series after the last fault. One with many gaps, as of a dead node, proves nothing.</summary>
-    public static IEnumerable<Growth> Growths(IReadOnlyList<SampleRecord> samples, Action<string> undecided)
+    /// <summary>Compares each latency in the last three quarters after the faults with that before them.</summary>
+    public static IEnumerable<Violation> Slowdowns(IReadOnlyList<SampleRecord> samples, Action<string> undecided)
+    {
+        foreach (var (measure, start, growth) in IsLongEnough(samples) ? Growths(samples, _ => { }) : [])
+        {
+            if (measure.IsLatency && start is null)
+            {
+                undecided($"{growth.Name} was not measured before the faults");
+            }
+            else if (measure.IsLatency && Enumerable.Range(1, 3).Max(growth.MedianOf) > MaxSlowdown * start)
+            {
+                yield return new(
+                    Promise.AgeCostsNothing,
+                    growth.Name,
+                    $"at most a quarter more than the {start:0.##} before the faults",
+                    growth.Medians()
+                );
+            }
+        }
+    }
+
+    /// <summary>
+    /// The series after the last fault, each with its median before the first. One with many gaps, as of a dead node,
+    /// proves nothing.
+    /// </summary>
+    public static IEnumerable<(Measure Measure, double? Start, Growth Growth)> Growths(
+        IReadOnlyList<SampleRecord> samples,
+        Action<string> undecided
+    )
     {
         var healed = Healed(samples);
+        var baseline = samples
+            .Where(sample => sample.Period == SoakPeriod.Baseline)
+            .Select(sample => sample.At)
+            .ToHashSet();
         foreach (var measure in healed.Count < MinSamples ? [] : Measure.All)
         {
             if (!measure.SeriesOf(samples).Any())
@@ -50,7 +83,8 @@ internal static class LevelCheck
 
                 var growth = new Growth(name, measure.Noise);
                 points.ForEach(point => growth.Add(point.Value));
-                yield return growth;
+                var start = series.Where(point => baseline.Contains(point.At)).Select(point => point.Value).ToList();
+                yield return (measure, start.Count == 0 ? null : Growth.MedianOf(start), growth);
             }
         }
     }

@@ -23,8 +23,8 @@ internal static class SoakCommand
         };
         var command = new Command(
             "soak",
-            "Runs a production cluster under load and faults, and checks its guarantees, resource use, alerts and "
-                + "archive. It needs Prometheus. The exit codes are those of 'run'."
+            "Runs a production cluster and a second site under load and faults, and checks the guarantees, resource "
+                + "use, alerts and archive. It needs Prometheus. The exit codes are those of 'run'."
         )
         {
             time,
@@ -57,7 +57,7 @@ internal static class SoakCommand
                     Replicas = 2,
                     Slow = parsed.GetValue(slow),
                 };
-                options = options with { Soak = new SoakSetup(options.Folder, credentials) };
+                options = options with { Soak = new SoakSetup(options.Folder, credentials, options.Time) };
                 return await RunCommand.StartAsync(options, FaultList.All, stop);
             }
         );

@@ -18,7 +18,7 @@ internal static class SoakReport
     private const int PanelHeight = 84;
     private const int PanelPitch = 118;
 
-    private static readonly string[] _colours = ["#2563eb", "#dc2626", "#059669", "#d97706", "#7c3aed"];
+    private static readonly string[] _colours = ["#2563eb", "#dc2626", "#059669", "#d97706", "#7c3aed", "#0891b2"];
 
     public static ReportTable Figures(RunHistory history)
     {
@@ -28,8 +28,12 @@ internal static class SoakReport
             "Figures",
             ["Figure", "Value"],
             [
-                .. from growth in LevelCheck.Growths(history.Samples, _ => { })
-                select new[] { $"{growth.Name}, by quarter after the faults", growth.Medians() },
+                .. from each in LevelCheck.Growths(history.Samples, _ => { })
+                select new[]
+                {
+                    $"{each.Growth.Name}, before the faults; by quarter after them",
+                    $"{each.Start:0.##}; {each.Growth.Medians()}",
+                },
                 .. from stage in history.Samples.GroupBy(sample =>
                     sample.Fault ?? $"the {NameOf(sample.Period)} period"
                 )
@@ -48,7 +52,8 @@ internal static class SoakReport
         var (svg, top) = (new StringBuilder(), Top);
         var bottom = Top + (Measure.All.Count * PanelPitch) + PanelHeight;
         var minutes = Math.Max(1, samples[^1].At / 6e7);
-        var title = $"Soak test of {minutes:0} minutes: three voters (n1 to n3) and two read replicas";
+        var title =
+            $"Soak test of {minutes:0} minutes: the site eu (voters n1 to n3, two read replicas) and the site us";
         Add($"<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 {Width} {bottom + 32}' width='{Width}' role='img'");
         Add($"height='{bottom + 32}' font-family='system-ui, sans-serif' font-size='12'><title>{title}</title>");
         Add("<rect width='100%' height='100%' fill='#fff'/>");
@@ -65,7 +70,7 @@ internal static class SoakReport
 
         foreach (var measure in Measure.All)
         {
-            Panel(measure.Title, [.. measure.SeriesOf(samples)], measure == Measure.Median || measure == Measure.Tail);
+            Panel(measure.Title, [.. measure.SeriesOf(samples)], measure.IsLatency);
         }
 
         var alerts =

@@ -13,6 +13,8 @@ internal sealed class SoakRun(ChaosRun run, RunOptions options, IReadOnlyList<Fa
     /// <summary>Longer than any rule that counts events looks back.</summary>
     public const int RecoveryMinutes = 16;
 
+    private const int QuietMinutes = 18;
+
     public static readonly TimeSpan FullTime = TimeSpan.FromMinutes(90);
 
     /// <summary>For nodes to notice a change, and Prometheus to scrape and evaluate it. It can't be scaled.</summary>
@@ -32,9 +34,25 @@ internal sealed class SoakRun(ChaosRun run, RunOptions options, IReadOnlyList<Fa
     {
         // The nodes' traffic passes through this process, so a blocking collection of the history would partition them.
         GCSettings.LatencyMode = GCLatencyMode.SustainedLowLatency;
+        await using var sites = await SoakSites.CreateAsync(run, options);
+        await sites.StartAsync();
         await using var prometheus = await PrometheusProcess.StartAsync(options.Folder, _scale, Interval);
+        await run.AttemptAsync(() => sites.DuringAsync(() => RunPeriodsAsync(prometheus, sites)));
+        if (!run.Context.Stop.IsCancellationRequested)
+        {
+            run.Phase = "comparing the sites";
+            await sites.JudgeAsync();
+        }
+    }
+
+    private async Task RunPeriodsAsync(PrometheusProcess prometheus, SoakSites sites)
+    {
         using var over = new CancellationTokenSource();
-        var background = Task.WhenAll(SampleAsync(prometheus, over.Token), ResumeSubscriptionsAsync(over.Token));
+        var sampler = new Sampler(run.Context, sites.Other, SoakSetup.BackupInterval * Math.Max(0.1, _scale));
+        var background = Task.WhenAll(
+            SampleAsync(prometheus, sampler, over.Token),
+            ResumeSubscriptionsAsync(over.Token)
+        );
         await RunStageAsync(new(SoakPeriod.Baseline), () => run.Context.HoldAsync(Minutes(8)));
         foreach (var (name, minutes, _) in AlertCheck.Lasting)
         {
@@ -47,13 +65,18 @@ internal sealed class SoakRun(ChaosRun run, RunOptions options, IReadOnlyList<Fa
             }
         }
 
-        await RunMixedPeriodAsync();
-        await RunStageAsync(new(SoakPeriod.Mixed), () => CacheWarmer.RunAsync(run.Group));
+        await sites.DisturbAsync(RunMixedPeriodAsync);
+        if (Minutes(RecoveryMinutes + QuietMinutes).TotalMinutes + 1 >= LevelCheck.MinMinutes)
+        {
+            // It takes minutes, and only a run that can judge levelling off needs it.
+            await RunStageAsync(new(SoakPeriod.Mixed), () => CacheWarmer.RunAsync(run.Group, sites.Other.Nodes[0]));
+        }
+
         await RunStageAsync(
             new(SoakPeriod.Recovery),
             () => run.Context.HoldAsync(Minutes(RecoveryMinutes) + _detection)
         );
-        await RunStageAsync(new(SoakPeriod.Quiet), () => run.Context.HoldAsync(Minutes(18)));
+        await RunStageAsync(new(SoakPeriod.Quiet), () => run.Context.HoldAsync(Minutes(QuietMinutes)));
         await over.CancelAsync();
         await background;
     }
@@ -137,7 +160,7 @@ internal sealed class SoakRun(ChaosRun run, RunOptions options, IReadOnlyList<Fa
         await run.AttemptAsync(run.RecoverAsync);
     }
 
-    private async Task SampleAsync(PrometheusProcess prometheus, CancellationToken over)
+    private async Task SampleAsync(PrometheusProcess prometheus, Sampler sampler, CancellationToken over)
     {
         var (records, reported) = (0, 0);
         while (!over.IsCancellationRequested)
@@ -154,7 +177,7 @@ internal sealed class SoakRun(ChaosRun run, RunOptions options, IReadOnlyList<Fa
                     Period = stage.Period,
                     Fault = stage.Fault,
                     Alerts = alerts,
-                    Values = Measure.TakeAll(run.Context, recent),
+                    Values = await sampler.TakeAsync(recent),
                     Violations = violations.Count == 0 ? null : violations,
                 }
             );

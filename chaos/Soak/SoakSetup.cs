@@ -6,8 +6,15 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Soak;
 
 /// <summary>Sets nodes up as in production: unprivileged, with TLS, tokens, the profile and an archive.</summary>
-internal sealed class SoakSetup(string folder, Credentials credentials)
+internal sealed class SoakSetup(
+    string folder,
+    Credentials credentials,
+    TimeSpan time,
+    string site = SoakSetup.FirstSite
+)
 {
+    public const string FirstSite = "eu";
+
     /// <summary>Also how long history is kept, so that both backups and history expire many times in a run.</summary>
     public static readonly TimeSpan BackupInterval = TimeSpan.FromMinutes(5);
 
@@ -16,6 +23,8 @@ internal sealed class SoakSetup(string folder, Credentials credentials)
 
     /// <summary>Unlike setpriv, this works although the preloaded library has started a thread.</summary>
     private static readonly string[] _dropRoot = ["unshare", "--setgid", User, "--setuid", User];
+
+    public string SiteTokens => Path.Combine(folder, "site-tokens");
 
     public string Archive => Path.Combine(folder, "archive");
 
@@ -45,6 +54,9 @@ internal sealed class SoakSetup(string folder, Credentials credentials)
         await start();
     }
 
+    /// <summary>The setup of another site, with the same CA and the same administrators' token.</summary>
+    public SoakSetup Beside(string otherFolder, string name) => new(otherFolder, credentials, time, name);
+
     public IReadOnlyList<string> OptionsOf(string node, bool isReplica)
     {
         var interval = $"{BackupInterval.TotalSeconds}s";
@@ -61,6 +73,10 @@ internal sealed class SoakSetup(string folder, Credentials credentials)
         [
             "--profile=production",
             $"--keep-history={interval}",
+            $"--site={site}",
+            $"--site-tokens={SiteTokens}",
+            // In a full run, the site then drops tombstones about once a minute, and not once an hour.
+            $"--site-backlog={Math.Max(600, 2 * (int)time.TotalSeconds)}s",
             .. credentials.Issue(node, Path.Combine(folder, $"{node}-secrets")),
             .. isReplica ? [] : archive,
         ];
@@ -69,6 +85,7 @@ internal sealed class SoakSetup(string folder, Credentials credentials)
     /// <summary>Gives the run's directory, with the mounted disks and the keys, to the nodes' user alone.</summary>
     public async Task HandOverAsync()
     {
+        await File.WriteAllTextAsync(SiteTokens, "");
         await Tool.RunAsync("chmod", "-R", "go-rwx", folder);
         if (Environment.IsPrivilegedProcess)
         {

@@ -22,6 +22,12 @@ internal sealed class ClientWorld(IReadOnlyList<NodeProcess> nodes, Journal jour
     /// <summary>Whether the tables without a leader keep three replicas among the nodes.</summary>
     public bool IsPlaced { get; init; }
 
+    /// <summary>The tables without a leader.</summary>
+    public IReadOnlyList<string> LeaderlessTables { get; init; } = Workload.Leaderless;
+
+    /// <summary>For how long rare sweeps can leave a tombstone on only some replicas.</summary>
+    public TimeSpan PurgeTime { get; init; }
+
     /// <summary>Whether some of them use a table with indexes.</summary>
     public bool UsesIndexes { get; init; }
 

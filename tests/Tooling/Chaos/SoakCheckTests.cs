@@ -23,10 +23,98 @@ public sealed partial class SoakCheckTests
     {
         foreach (var measure in Measure.All)
         {
-            _samples.ForEach(sample => sample.Values[measure.Key]["n1"] += 2 * MinuteOf(sample));
+            _samples.ForEach(sample => sample.Values[measure.Key]["n1"] += 8 * MinuteOf(sample));
         }
 
-        Assert.Equal(Measure.All.Select(measure => $"{measure.Title} of n1"), Violated());
+        var rising = LevelCheck.Judge(_samples, Assert.Fail).Select(violation => violation.Subject);
+
+        Assert.Equal(Measure.All.Select(measure => $"{measure.Title} of n1"), rising);
+    }
+
+    [Theory]
+    [InlineData("p50", 1.2, "ok"), InlineData("p50", 1.3, "violated"), InlineData("p99", 1.3, "violated")]
+    [InlineData("memory", 2, "ok")]
+    public void Latency_may_level_off_only_within_a_quarter_of_its_start(string measure, double factor, string verdict)
+    {
+        _samples[100..].ForEach(sample => sample.Values[measure]["n2"] *= factor);
+
+        Assert.Equal(verdict, Judge().Verdict);
+    }
+
+    [Fact]
+    public void Latency_without_a_start_is_inconclusive()
+    {
+        _samples[..40].ForEach(sample => sample.Values["p50"].Remove("n2"));
+
+        Assert.Equal("unknown", Judge().Verdict);
+    }
+
+    [Fact]
+    public void Sharded_row_that_lacks_an_acknowledged_addition_is_reported()
+    {
+        var add = new Operation
+        {
+            Workload = Workload.Sharded,
+            Process = 1,
+            Node = "n1",
+            Kind = OperationKind.Patch,
+            Key = "lost",
+            Value = "a",
+            Begin = 1,
+            End = 2,
+            Outcome = Outcome.Ok,
+        };
+        var read = add with
+        {
+            Kind = OperationKind.Read,
+            Consistency = Consistency.Linearizable,
+            Value = null,
+            Begin = 3,
+            End = 4,
+        };
+
+        Assert.Equal("ok", Judge(add, read with { Result = """{"n":1,"tags":["a"]}""" }).Verdict);
+        Assert.Equal("lost", Assert.Single(Judge(add, read).Violations).Subject);
+    }
+
+    [Fact]
+    public void Shared_tables_count_towards_the_verdict()
+    {
+        EndViolation[] wrong = [new(nameof(Promise.MergesAreExact), "the sum at us", "2", "1")];
+
+        Assert.Equal("violated", Judge(new SitesRecord(1, wrong, 1, [])).Verdict);
+        Assert.Equal("violated", Judge(new SitesRecord(1, [], 1, wrong)).Verdict);
+        Assert.Equal("unknown", Judge(new SitesRecord(0, [], 1, [])).Verdict);
+        Assert.Equal("unknown", Judge(new SitesRecord(1, [], 0, [])).Verdict);
+    }
+
+    [Theory]
+    [InlineData("eu", 5, true, null, 0), InlineData("eu", 5, false, null, 1)]
+    [InlineData("us", 1, false, null, 0), InlineData("us", 5, false, null, 1)]
+    [InlineData("eu", 5, false, "kill-all", 1), InlineData("eu", 5, false, "clock", 0)]
+    [
+        InlineData("us", 20, false, null, 0),
+        InlineData("us", 20, true, null, 1),
+        InlineData("us", 20, true, "kill-all", 0)
+    ]
+    public void Shared_row_must_last_until_its_deadline_and_no_longer(
+        string site,
+        int second,
+        bool found,
+        string? fault,
+        int wrong
+    )
+    {
+        static Sighting At(string site, int second, bool hasRow) =>
+            new("k", site, second * 1_000_000L, (second * 1_000_000L) + 1, hasRow);
+
+        var judged = SharedExpiry.Judge(
+            [At("eu", 0, hasRow: true)],
+            [At("us", 2, hasRow: true), At(site, second, found)],
+            fault is null ? [] : [FaultOf(fault, Effect.Installed)]
+        );
+
+        Assert.Equal(wrong, judged.OfType<Violation>().Count());
     }
 
     [Fact]
@@ -91,16 +179,8 @@ public sealed partial class SoakCheckTests
     public void Lasting_fault_that_was_skipped_is_inconclusive()
     {
         Change(8, 22, sample => sample with { Alerts = [] });
-        var fault = new FaultRecord
-        {
-            Fault = "kill-majority",
-            Nodes = [],
-            Begin = 0,
-            End = 0,
-            Effect = Effect.Skipped,
-        };
 
-        Assert.Equal("unknown", Judge(fault).Verdict);
+        Assert.Equal("unknown", Judge(FaultOf("kill-majority", Effect.Skipped)).Verdict);
     }
 
     [Fact]
@@ -145,7 +225,7 @@ public sealed partial class SoakCheckTests
             .Where(shape => shape.Attribute("fill")?.Value == "none");
 
         Assert.Equal(
-            [2, .. Enumerable.Repeat(1, 10)],
+            [2, .. Enumerable.Repeat(1, 2 * Measure.All.Count)],
             lines.Select(line => line.Attribute("d")!.Value.Count(step => step == 'M'))
         );
     }
@@ -163,6 +243,16 @@ public sealed partial class SoakCheckTests
             ),
         };
 
+    private static FaultRecord FaultOf(string name, Effect effect) =>
+        new()
+        {
+            Fault = name,
+            Nodes = [],
+            Begin = 0,
+            End = 0,
+            Effect = effect,
+        };
+
     private static double MinuteOf(SampleRecord sample) => sample.At / 6e7;
 
     private void Change(double from, double to, Func<SampleRecord, SampleRecord> change)
@@ -175,9 +265,11 @@ public sealed partial class SoakCheckTests
 
     private IEnumerable<string> Violated() => Judge().Violations.Select(violation => violation.Subject);
 
-    private Judgement Judge(params FaultRecord[] faults)
+    private Judgement Judge(params HistoryRecord[] more)
     {
-        var judged = Judgement.Of(new RunHistory([.. _samples, .. faults, new EndRecord { At = 0 }]));
+        var judged = Judgement.Of(
+            new RunHistory([.. _samples, new SitesRecord(1, [], 1, []), .. more, new EndRecord { At = 0 }])
+        );
         return judged with { Unjudged = [.. judged.Unjudged.Except(["the history has no operations"])] };
     }
 
