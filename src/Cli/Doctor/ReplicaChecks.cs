@@ -53,15 +53,18 @@ internal static class ReplicaChecks
             var isOverdue = peer.ComparedAgoMs > (Periods * replicas.CompareEveryMs) + MinuteMs;
             if (isOverdue || peer.Hints > 0)
             {
+                var hints = Numbers.Of(peer.Hints, "row is", "rows are");
+                var replica =
+                    peer.Hints > 0
+                        ? $"{hints} waiting to be sent to {peer.Node}, whose replica"
+                        : $"the replica of {peer.Node}";
                 yield return new Finding(
                     isOverdue ? Severity.Warning : Severity.Note,
                     Check,
                     node.Name,
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{Numbers.Of(peer.Hints, "row is", "rows are")} waiting to be sent to {peer.Node}, "
-                            + $"whose replica has not been compared with this one "
-                            + $"for {peer.ComparedAgoMs / 1000:0} s"
+                        $"{replica} has not been compared with this one for {peer.ComparedAgoMs / 1000:0} s"
                     ),
                     isOverdue
                         ? $"Bring {peer.Node} back or remove it: tombstones of deleted rows "
@@ -111,10 +114,8 @@ internal static class ReplicaChecks
                 Severity.Critical,
                 Check,
                 leader.Name,
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{table.Unavailable} partitions of {table.Table} have no majority of their replicas available"
-                ),
+                Partitions(table.Unavailable, "has no majority of its", "have no majority of their")
+                    + " replicas available",
                 "Start the members that are down: until then, requests for those rows that need a majority fail."
             );
         }
@@ -130,12 +131,12 @@ internal static class ReplicaChecks
                 table.Paused ? Severity.Warning : Severity.Note,
                 Check,
                 leader.Name,
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{table.Unsettled} partitions of {table.Table} have yet to move to their new members"
-                ),
+                Partitions(table.Unsettled, "has yet to move to its", "have yet to move to their") + " new members",
                 table.Paused ? "Moves are paused: run 'raftctl placement resume'." : advice
             );
         }
+
+        string Partitions(long? count, string singular, string plural) =>
+            $"{Numbers.Of(count, "partition")} of {table.Table} {(count == 1 ? singular : plural)}";
     }
 }

@@ -65,7 +65,9 @@ public sealed class DoctorTests
             { "copies on a low disk", "copies", "Warning", "does not count toward read quorums: its disk is low" },
             { "no room for snapshot", "disk", "Critical", "its disk has no space for a snapshot of 3 GiB" },
             { "copies", "copies", "Critical", "7 partitions of carts have no majority" },
-            { "copies", "copies", "Warning", "5 rows are waiting to be sent to n1" },
+            { "copies", "copies", "Note", "1 partition of carts has yet to move to its new members" },
+            { "copies", "copies", "Warning", "5 rows are waiting to be sent to n1, whose replica has not been" },
+            { "copies", "copies", "Warning", "the replica of n2 has not been compared with this one for 100 s" },
         };
 
     [Theory, MemberData(nameof(Ills))]
@@ -476,9 +478,9 @@ public sealed class DoctorTests
             Protocol = 3,
             Copies =
                 ill is "copies" or "copies on a low disk" && third
-                    ? new CopiesInfo(1, 1000, [new CopyPeerInfo("n1", 5, 100_000)])
+                    ? new CopiesInfo(1, 1000, [new CopyPeerInfo("n1", 5, 100_000), new("n2", 0, 100_000)])
                     {
-                        Placed = [new PlacedInfo("carts", 0, false, []) { Unavailable = 7 }],
+                        Placed = [new PlacedInfo("carts", 1, false, []) { Unavailable = 7 }],
                     }
                     : null,
             Now = _now,

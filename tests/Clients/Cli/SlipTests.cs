@@ -86,6 +86,17 @@ public sealed class SlipTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Token_list_judges_expiry_by_the_terminal_clock()
+    {
+        Assert.Equal(ExitCodes.Ok, (await RunAsync("token create t --role read --expires 2100-01-01T00:00:00Z")).Code);
+        var later = new Prompt { Endpoints = _node.Self.Url.ToString(), IsPiped = true };
+        later.Time.Advance(TimeSpan.FromDays(200 * 365));
+
+        Assert.Equal(ExitCodes.Ok, await later.RunAsync("token", "list"));
+        Assert.Contains("expired: 2100", later.Out, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Repeated_token_commands_warn_or_change_nothing()
     {
         const string create = "token create web --role read";

@@ -212,7 +212,7 @@ internal static class TokenCommand
 
                         if (token.Expires is { } end)
                         {
-                            var word = end > DateTimeOffset.UtcNow ? "expires" : "expired";
+                            var word = end > terminal.Time.GetUtcNow() ? "expires" : "expired";
                             rights.Add(string.Create(CultureInfo.InvariantCulture, $"{word}: {end.UtcDateTime:s}Z"));
                         }
 

@@ -46,7 +46,7 @@ internal static class RangeSpec
     /// <summary>The query parameters that select the rows to delete.</summary>
     private static readonly Parameter[] _removal =
     [
-        InQuery("prefix", Text, "The prefix of the keys; an empty one needs all=true."),
+        InQuery("prefix", Text, "The key prefix, which start and end can narrow. An empty one needs all=true."),
         InQuery("all", Bool.Default(false), "Removes every row. It can't be combined with a prefix."),
     ];
 
@@ -131,7 +131,7 @@ internal static class RangeSpec
         };
 
     public static EndpointSpec Delete() =>
-        new("deleteRows", "Removes every row with this key prefix, in one revision.")
+        new("deleteRows", "Removes the selected rows, in one revision.")
         {
             Parameters = [.. _removal, .. RequestHeaders.OfWrites, .. _bounds],
             Responses = [new(200, "The rows were removed.", Body.Json(_deletedRows), Replayed), CommonSpec.Accepted],
@@ -174,7 +174,7 @@ internal static class RangeSpec
         };
 
     public static EndpointSpec DeleteInTable() =>
-        new("deleteTableRows", "Removes every row with this key prefix, in one revision.")
+        new("deleteTableRows", "Removes the selected rows, in one revision.")
         {
             Parameters = [CommonSpec.TableName, .. _removal, .. RequestHeaders.OfWrites, .. _bounds],
             Responses = [new(200, "The rows were removed.", Body.Json(_deletedRows), Replayed), CommonSpec.Accepted],
