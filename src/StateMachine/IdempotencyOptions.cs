@@ -13,9 +13,10 @@ public sealed record IdempotencyOptions(string Key, Hash128 RequestHash, long Ke
     /// <summary>The longest key, in bytes of UTF-8.</summary>
     public const int MaximumKeyLength = 512;
 
-    /// <summary>The default, unless the cluster is a site and has <see cref="EntryFormats.OfReceipts"/>.</summary>
+    /// <summary>Links retries across sites. Only sites set it, from <see cref="EntryFormats.OfReceipts"/> on.</summary>
     public SiteAttempt Attempt { get; init; }
 
+    /// <summary>The key and hash as the client sent them, before any site forwarded the request.</summary>
     public ClientRequest Request => Attempt.Original ?? new(Key, RequestHash);
 }
 
@@ -36,13 +37,17 @@ public sealed record ClientRequest(string Key, Hash128 Hash)
         new(reader.Text(MaximumKeyLength, "caller's key"), reader.Hash("caller's hash"));
 }
 
-/// <summary>Relates an attempt of a write to those at other sites.</summary>
+/// <summary>
+/// Relates an attempt of a write to those at other sites, because a retry may reach another site than the first attempt
+/// did. Sites replicate a write's outcome with its rows, as a <i>receipt</i> under the <see cref="ClientRequest"/>.
+/// </summary>
 /// <param name="Original">The request before another site forwarded it; null if its key and hash are the same.</param>
 /// <param name="FirstTriedAt">
 /// When the first attempt began, in microseconds since 1970; 0 unless the client reports that it may have been applied.
 /// </param>
 /// <param name="MarkerDelta">
-/// If not 0, the key is a marker, which counts the attempts that another site may have applied. This is 1 before an
-/// attempt is sent, and -1 once it is known to have had no effect.
+/// If not 0, the key is a <i>marker</i>, which counts the attempts that this site has forwarded to a row's home site.
+/// This is 1 before an attempt is sent, and -1 once it is known to have had no effect. While the count is above 0, a
+/// retry first asks the row's former homes whether they have applied the write.
 /// </param>
 public readonly record struct SiteAttempt(ClientRequest? Original = null, long FirstTriedAt = 0, sbyte MarkerDelta = 0);

@@ -14,9 +14,9 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
     private static readonly TimeSpan _requestTimeout = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan _maxFirstWait = TimeSpan.FromSeconds(1);
 
-    // Nodes that are as near as the quickest may still have to connect. Without a wait for them, all short programs
-    // and all feeds of a start would use the first endpoint.
-    private static readonly TimeSpan _waitForEquals = TimeSpan.FromMilliseconds(60);
+    // Nodes that are as near as the first to respond may still be connecting. Without a wait for them, short-lived
+    // programs, and the change feeds that a program opens at startup, would all use the first endpoint.
+    private static readonly TimeSpan _waitForNearNodes = TimeSpan.FromMilliseconds(60);
 
     private readonly TaskCompletionSource _firstResult = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Call _probe = new(HttpMethod.Get, NodeProber.Target)
@@ -63,11 +63,10 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
 
     private async Task RunAsync(Dispatcher caller)
     {
-        if (
-            options is { FollowLeader: true, ReadFrom: not ReadFrom.Listed }
-            && caller.Selector.MayListMembers(caller.IsView)
-            && (balancer.IsDegraded || HasPassed(_listedAt, _listInterval))
-        )
+        var usesAdvertisedAddresses = options is { FollowLeader: true, ReadFrom: not ReadFrom.Listed };
+        var tokenMayList = caller.Selector.MayListMembers(caller.IsView);
+        var isListStale = balancer.IsDegraded || HasPassed(_listedAt, _listInterval);
+        if (usesAdvertisedAddresses && tokenMayList && isListStale)
         {
             // The known nodes serve if this fails. The reads themselves report what is wrong.
             await ListAsync(caller).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -78,7 +77,7 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
         var anyReady = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var probes = Task.WhenAll(addresses.Select(address => ProbeAsync(caller.Sender, address, anyReady)));
         await Task.WhenAny(probes, anyReady.Task);
-        await probes.WaitAsync(_waitForEquals, options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await probes.WaitAsync(_waitForNearNodes, options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _firstResult.TrySetResult();
 
         await probes.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -101,6 +100,9 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
             if (ClusterCall.Read(response) is { } status)
             {
                 caller.Selector.LearnStatus(response, status);
+
+                // ReadFrom.Leader needs only the leader. The address book now has each URL whose cluster can be
+                // verified, and no read may go to another, or from HTTPS to plain HTTP.
                 _members =
                 [
                     .. status
@@ -120,10 +122,13 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
 
     private async Task ProbeAsync(AttemptSender sender, Uri address, TaskCompletionSource anyReady)
     {
-        // The first probe may have had to connect.
-        if (await TimeAsync() is (_, var first) && await TimeAsync() is var (shown, second))
+        // The faster of two probes counts, because the first may have had to connect.
+        if (await TimeIfReadyAsync() is { } first && await TimeIfReadyAsync() is { } second)
         {
-            balancer.RecordReady(address, _members.Contains(address), shown, first < second ? first : second);
+            var roundTrip = first.Time < second.Time ? first.Time : second.Time;
+            balancer.RecordReady(address, _members.Contains(address), second.Headers, roundTrip);
+
+            // With ReadFrom.Leader the balancer ignores a follower, and the first reads must go on waiting.
             if (balancer.Count > 0)
             {
                 anyReady.TrySetResult();
@@ -134,7 +139,7 @@ internal sealed class ReadSurvey(RaftClusterOptions options, ReadBalancer balanc
             balancer.Avoid(address);
         }
 
-        async Task<(ResponseHeaders, TimeSpan)?> TimeAsync() =>
+        async Task<(ResponseHeaders Headers, TimeSpan Time)?> TimeIfReadyAsync() =>
             await sender.SendAsync(_probe, address, _requestTimeout, CancellationToken.None)
                 is Attempt.Responded { Status: HttpStatusCode.OK, Headers.IsSlow: false } ready
                 ? (ready.Headers, options.Time.GetElapsedTime(ready.SentAt))

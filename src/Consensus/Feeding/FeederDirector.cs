@@ -51,7 +51,7 @@ internal sealed partial class FeederDirector(
                 (stream.FedBy, stream.OnlyPolls) = (feeder, view.IsReplica && feeder != options.Self.Id);
 
                 // A former feeder gets one empty order.
-                var replicas = _rules.OrderFor(view.Id);
+                var replicas = _rules.ReplicasToFeed(view.Id);
                 if ((replicas.Length > 0 || stream.IsToFeeder) && _ordered.Add(stream.Peer))
                 {
                     stream.IsToFeeder = replicas.Length > 0;

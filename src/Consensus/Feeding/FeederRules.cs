@@ -8,7 +8,7 @@ internal sealed record FeedView(string Id, string? Zone, bool IsReplica, long Ma
 {
     public bool Responds { get; init; } = true;
 
-    /// <summary>Whether it gets what it lacks, has a sound disk, and can connect to the leader.</summary>
+    /// <summary>Whether replication to it advances, its disk is healthy, and it can connect to the leader.</summary>
     public bool IsHealthy { get; init; } = true;
 
     /// <summary>Whether its link to the leader is short.</summary>
@@ -33,7 +33,7 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
     private readonly Dictionary<string, Assignment> _replicas = [];
     private Dictionary<string, FeedView> _members = [];
 
-    // The followers at the last two samples. The older one shows what a feeder should long have.
+    // The followers at the last two samples. A feeder that is behind even the older sample lags.
     private (FeedView[] Older, FeedView[] Newer, TimeSpan NextAt) _samples = ([], [], TimeSpan.Zero);
 
     public static TimeSpan TimeoutOf(ConsensusOptions options) => options.ElectionTimeout * 2;
@@ -42,10 +42,14 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
     public string? FeederOf(string replica) => _replicas.GetValueOrDefault(replica)?.Feeder;
 
     /// <summary>The replicas that a member is to feed now. Others wait until its log has made them members.</summary>
-    public string[] OrderFor(string feeder) =>
-        [.. _replicas.Where(each => each.Value.Feeder == feeder && !Waits(each.Value)).Select(each => each.Key)];
+    public string[] ReplicasToFeed(string feeder) =>
+        [
+            .. _replicas
+                .Where(each => each.Value.Feeder == feeder && !WaitsForFeederLog(each.Value))
+                .Select(each => each.Key),
+        ];
 
-    /// <summary>Records a feeder's report of the replicas that are getting what they lack.</summary>
+    /// <summary>Records a feeder's report of the replicas to which its replication advances.</summary>
     public void OnReport(string feeder, IEnumerable<string> advancing, TimeSpan now)
     {
         foreach (var replica in advancing.Where(replica => FeederOf(replica) == feeder))
@@ -77,44 +81,53 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
                 _replicas[replica.Id] = assignment = new Assignment(configuration);
             }
 
-            if (assignment.Feeder is { } feeder && feeder != leader && !Keeps(replica, assignment, feeder, now))
+            if (assignment.Feeder is { } feeder && feeder != leader)
             {
-                assignment.Feeder = null;
+                DropFeederIfFailed(replica, assignment, feeder, now);
             }
 
             if (Choose(replica, assignment, now) is { } chosen && chosen != assignment.Feeder)
             {
-                (assignment.Feeder, assignment.AdvancedAt, assignment.SuitedAt) = (chosen, now, now);
+                (assignment.Feeder, assignment.AdvancedAt, assignment.FitAt) = (chosen, now, now);
             }
         }
     }
 
-    private bool Keeps(FeedView replica, Assignment assignment, string id, TimeSpan now)
+    private void DropFeederIfFailed(FeedView replica, Assignment assignment, string id, TimeSpan now)
     {
-        if (!_members.TryGetValue(id, out var feeder) || !MayFeed(feeder, replica))
+        if (!_members.TryGetValue(id, out var feeder) || !TopologyAllows(feeder, replica))
         {
-            return false;
+            assignment.Feeder = null;
+            return;
         }
 
         // A replica that serves reads leaves a dead feeder at once. One that gets a snapshot would lose it.
         if (!feeder.Responds && replica is { Responds: true, Match: > 0 })
         {
-            return false;
+            assignment.Feeder = null;
+            return;
         }
 
-        // A silent replica is not its feeder's fault.
-        assignment.SuitedAt = !replica.Responds || Suits(feeder, replica) ? now : assignment.SuitedAt;
-        assignment.AdvancedAt = !replica.Responds || Waits(assignment) ? now : assignment.AdvancedAt;
+        // An unresponsive replica is not its feeder's fault.
+        assignment.FitAt = !replica.Responds || IsFit(feeder, replica) ? now : assignment.FitAt;
+        assignment.AdvancedAt = !replica.Responds || WaitsForFeederLog(assignment) ? now : assignment.AdvancedAt;
         if (now - assignment.AdvancedAt > timeout)
         {
             var failures = assignment.Failures.GetValueOrDefault(id).Count;
             assignment.Failures[id] = (failures + 1, now + Backoff.Of(failures, _firstPause, _maxPause));
-            return false;
+            assignment.Feeder = null;
         }
-
-        return now - assignment.SuitedAt <= timeout;
+        else if (now - assignment.FitAt > timeout)
+        {
+            // This needs no backoff: the leader sees the feeder's state, so Choose skips it until it has recovered.
+            assignment.Feeder = null;
+        }
     }
 
+    /// <summary>
+    /// Prefers a member that has data, then a follower to a replica, then the least loaded; the leader is the fallback.
+    /// A replica leaves a working feeder other than the leader only for a follower, to even out the load.
+    /// </summary>
     private string? Choose(FeedView replica, Assignment assignment, TimeSpan now)
     {
         var current = assignment.Feeder;
@@ -125,8 +138,8 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
 
         // Without a zone, a replica is taken to be near the leader. Of two replicas that feed, the busier one stays.
         var best = _members
-            .Values.Where(other => other != replica && MayFeed(other, replica))
-            .Where(other => Suits(other, replica) || (replica.Match == 0 && IsStarting(other, now)))
+            .Values.Where(other => other != replica && TopologyAllows(other, replica))
+            .Where(other => IsFit(other, replica) || (replica.Match == 0 && IsStarting(other, now)))
             .Where(other => replica.Zone is not null || other.IsNear)
             .Where(other => !other.IsReplica || LoadOf(other.Id) >= LoadOf(replica.Id))
             .Where(other => assignment.Failures.GetValueOrDefault(other.Id).RetryAt <= now)
@@ -140,12 +153,12 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
         return evensOut ? best!.Id : current;
     }
 
-    private bool MayFeed(FeedView feeder, FeedView replica) =>
+    private bool TopologyAllows(FeedView feeder, FeedView replica) =>
         replica.Zone is null
             ? !feeder.IsReplica
             : feeder.Zone == replica.Zone && (!feeder.IsReplica || FeederOf(feeder.Id) == leader);
 
-    private bool Suits(FeedView feeder, FeedView replica) =>
+    private bool IsFit(FeedView feeder, FeedView replica) =>
         feeder is { Responds: true, IsHealthy: true } && feeder.Match >= replica.Match && !Lags(feeder, replica);
 
     // An empty replica counts as unhealthy until the leader has begun its snapshot. The others wait for that, or each
@@ -157,9 +170,9 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
     // gets a snapshot would lose it by a change.
     private bool Lags(FeedView feeder, FeedView replica) =>
         replica.Match > 0
-        && Array.Exists(_samples.Older, other => other.Match > feeder.Match && MayFeed(other, replica));
+        && Array.Exists(_samples.Older, other => other.Match > feeder.Match && TopologyAllows(other, replica));
 
-    private bool Waits(Assignment assignment) =>
+    private bool WaitsForFeederLog(Assignment assignment) =>
         _members.GetValueOrDefault(assignment.Feeder!)?.Match < assignment.ListedAt;
 
     private int LoadOf(string feeder) => _replicas.Values.Count(assignment => assignment.Feeder == feeder);
@@ -169,11 +182,11 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
     {
         public string? Feeder { get; set; }
 
-        /// <summary>When the way from the feeder to the replica last worked.</summary>
+        /// <summary>When replication from the feeder to the replica last advanced.</summary>
         public TimeSpan AdvancedAt { get; set; }
 
-        /// <summary>When the way from the leader to the feeder last worked.</summary>
-        public TimeSpan SuitedAt { get; set; }
+        /// <summary>When the feeder was last fit: healthy and caught up.</summary>
+        public TimeSpan FitAt { get; set; }
 
         public Dictionary<string, (int Count, TimeSpan RetryAt)> Failures { get; } = [];
     }

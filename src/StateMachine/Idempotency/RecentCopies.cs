@@ -3,13 +3,15 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Idempotency;
 
 /// <summary>
-/// The row <c>$copies</c> of <c>$sites</c>: when each table last got rows from another site's copy, which has no
-/// receipts. Times are in microseconds since 1970.
+/// The row <c>$copies</c> of <c>$sites</c>: when each table last got rows in bulk from another site, by a table copy or
+/// a repair. Such rows come without their writes' idempotency outcomes (receipts). So a retry whose first attempt began
+/// before the copy may have been applied without a record here, and fails with <see cref="FailureKind.InDoubt"/>.
+/// Times are in microseconds since 1970.
 /// </summary>
 public static class RecentCopies
 {
     /// <summary>A retry's age omits its time in the network, so its first attempt seems later than it was.</summary>
-    private const long Transit = 10 * TimeSpan.MicrosecondsPerSecond;
+    private const long MaxNetworkDelay = 10 * TimeSpan.MicrosecondsPerSecond;
 
     public static ReadOnlySpan<byte> Key => "$copies"u8;
 
@@ -56,7 +58,7 @@ public static class RecentCopies
     /// <summary>A site whose copy of these tables may have brought a retry's first attempt; null for none.</summary>
     internal static string? FindSource(Row row, IEnumerable<string> tables, IdempotencyOptions retry, long now) =>
         Read(row, now, retry.KeepForMs)
-            .Where(copy => retry.Attempt.FirstTriedAt <= copy.Time + Transit && tables.Contains(copy.Table))
+            .Where(copy => retry.Attempt.FirstTriedAt <= copy.Time + MaxNetworkDelay && tables.Contains(copy.Table))
             .Select(static copy => copy.Site)
             .FirstOrDefault();
 

@@ -44,9 +44,9 @@ public sealed class FeederRulesTests
         At(0, first, second);
 
         Assert.Equal("n1 r1", At(600, first with { GetsSnapshot = true }, second));
-        Assert.Empty(_rules.OrderFor("r1"));
+        Assert.Empty(_rules.ReplicasToFeed("r1"));
         At(600.1, first with { Match = 10 }, second);
-        Assert.Equal(["r2"], _rules.OrderFor("r1"));
+        Assert.Equal(["r2"], _rules.ReplicasToFeed("r1"));
     }
 
     [Fact]

@@ -5,6 +5,7 @@ using RaftCluster.Node.Http;
 
 namespace RaftCluster.Node.Features.Leaderless;
 
+/// <summary>Routes HTTP requests for leaderless tables, and for a member's placement, to their endpoints.</summary>
 internal sealed class LeaderlessHandlers : ILeaderlessHandlers
 {
     public ValueTask ServeRowsAsync(Call call, Table table) => AdmitAsync(call, table, DispatchAsync);
@@ -19,14 +20,18 @@ internal sealed class LeaderlessHandlers : ILeaderlessHandlers
             ? call.RejectAsync(error)
             : PlacementRequests.SetMemberAsync(call, member, zone, weight, body);
 
-    /// <summary>Every request for rows passes here, because the log can't keep it from being applied twice.</summary>
+    /// <summary>
+    /// Every request for rows passes here. The Raft log can't deduplicate leaderless writes, so a hedged attempt is
+    /// rejected, and a write that another node has forwarded (it has an <c>Origin</c>) is first recorded in the log.
+    /// </summary>
     private static ValueTask AdmitAsync<T>(Call call, T target, Func<Call, T, ValueTask> serve) =>
         ReplicaParameters.RejectHedge(call) is { } hedged ? call.RejectAsync(hedged)
         : call.Origin is null ? serve(call, target)
-        : BypassLogAsync(call, target, serve);
+        : ServeForwardedAsync(call, target, serve);
 
-    // A follower that does not know the table yet forwards a write as one for the log.
-    private static async ValueTask BypassLogAsync<T>(Call call, T target, Func<Call, T, ValueTask> serve) =>
+    // A follower that does not know the table yet forwards the write to the leader, and sends it again if the log shows
+    // no trace of it. So an empty entry must commit first. If it doesn't, no row is written, and NotLeader says so.
+    private static async ValueTask ServeForwardedAsync<T>(Call call, T target, Func<Call, T, ValueTask> serve) =>
         await (
             await LeaderChecks.TryBypassLogAsync(call) ? serve(call, target) : call.RespondAsync(new Result.NotLeader())
         );
