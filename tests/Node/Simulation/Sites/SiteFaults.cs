@@ -27,9 +27,16 @@ internal sealed class SiteFaults(
     private readonly Dictionary<SimulatedSite, int> _resumed = [];
 
     private Task _recovery = Task.CompletedTask;
+    private bool _hasGoneBack;
 
     /// <summary>Every third seed has rollbacks and no restores, because a restore announces itself.</summary>
     private bool FocusesOnRollbacks => _world.Seed % 3 == 2;
+
+    /// <summary>
+    /// Those seeds begin with a rollback after which the others remove the site. Only the echo then returns its lost
+    /// writes, and chance alone leads there too rarely.
+    /// </summary>
+    private bool OwesRelink => FocusesOnRollbacks && !_hasGoneBack;
 
     /// <summary>Injects faults for some time. The time for which the sites settle in between does not count.</summary>
     public async Task RunAsync(TimeSpan time)
@@ -53,6 +60,12 @@ internal sealed class SiteFaults(
         ];
         var brief = Array.FindAll(all, _ => _world.Chance(0.6));
         var goesBack = FocusesOnRollbacks || _world.Chance(0.5);
+        if (OwesRelink)
+        {
+            // The site needs writes to lose.
+            await _world.DelayAsync(TimeSpan.FromSeconds(10));
+        }
+
         while (time > TimeSpan.Zero)
         {
             var pause = _world.Between(200, 4000);
@@ -60,7 +73,7 @@ internal sealed class SiteFaults(
             sites.IsQuiet = false;
             await _world.DelayAsync(pause);
             var node = _world.Pick(_world.Pick(sites.All).Nodes);
-            if (_world.Chance(pause.TotalSeconds / 20))
+            if (OwesRelink || _world.Chance(pause.TotalSeconds / 20))
             {
                 // The promises hold while one site has lost writes at a time.
                 await (goesBack && !clients.IsHomeInDoubt ? GoBackAsync(node.Site) : SettleAsync());
@@ -163,10 +176,12 @@ internal sealed class SiteFaults(
         {
             _recovery = ResumeAsync(site);
         }
-        else if (_world.Chance(0.6))
+        else if (OwesRelink || _world.Chance(0.6))
         {
             _recovery = RelinkAsync(site);
         }
+
+        _hasGoneBack = true;
     }
 
     /// <summary>The others remove a site while it is down, so they forget how far they had read its log.</summary>
