@@ -143,7 +143,13 @@ public sealed class MoveSafetyTests
         await cluster.PlantAsync(cluster[4], key, old);
         await cluster[1].DeleteAsync(key, _all);
 
-        await cluster.SweepAsync(3);
+        // A repair may put a removed tombstone back and so hide the removal. So this looks after each sweep.
+        for (var sweeps = 0; sweeps < 6; sweeps++)
+        {
+            await cluster.SweepAsync(1);
+            Assert.Equal(4, cluster.Having(key).Length);
+        }
+
         cluster[4].SendsRepairs = true;
         await cluster.SettleAsync();
 
