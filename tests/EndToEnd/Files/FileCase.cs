@@ -11,6 +11,7 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
 {
     private const string Serves = "serves";
     private const string Exits = "exits";
+    private const string RejectsWrites = "rejects writes";
     private const string NeedsRecovery = "needs recover";
     private const string NeedsMerge = "needs a merge";
 
@@ -214,11 +215,25 @@ internal sealed partial class FileCase(SweptCluster swept, string[] kinds, FileF
             : rebuilding > 1 && (rebuilding == checks.Length || swept.Affected.Any(GetsNoVotes)) ? NeedsRecovery
             : refilling > 1 && swept.Affected.All(HasLostReplica) ? NeedsMerge
             : rebuilding + refilling == 0 && await _rows.AreServedAsync(swept.First) ? Serves
+            : await IsKeptReadableAsync() ? RejectsWrites
             : null;
 
         int Failing(string check) =>
             checks.Count(one => one?.Text.Contains($"[-]{check}:", StringComparison.Ordinal) == true);
     }
+
+    // The only voter keeps running when a read finds a corrupt block, so that its other rows can be exported.
+    private async Task<bool> IsKeptReadableAsync() =>
+        swept.Cluster.Nodes.Count == 1
+        && kinds[0].EndsWith(".sst", StringComparison.Ordinal)
+        && (await KnownRows.MetricsAsync(swept.First))("scrub_damaged") > 0
+        && await KnownRows.TrySendAsync(swept.First, RowInAffectedStore, put: "{}")
+            is { Status: 503, Code: "too-few-copies" };
+
+    private string RowInAffectedStore =>
+        kinds[0].StartsWith("leaderless", StringComparison.Ordinal)
+            ? $"{KnownRows.Table}/rows/rejected"
+            : NodeClient.Row("rejected");
 
     // One intact node rebuilds the others only if they know that it has all entries of their old logs.
     private static bool GetsNoVotes(NodeProcess node) =>
