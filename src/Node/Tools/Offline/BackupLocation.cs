@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Tools.Offline;
 /// An archive groups its files by history: one epoch of one cluster. A restore reads only one, so <c>--history</c> must
 /// choose if there are several.
 /// </remarks>
-internal sealed class BackupLocation : IDisposable
+internal sealed partial class BackupLocation : IDisposable
 {
     private const int FilesPerProgressLine = 50_000;
 
@@ -35,9 +35,6 @@ internal sealed class BackupLocation : IDisposable
 
     /// <summary>The history that <c>--history</c> or the URL names.</summary>
     private readonly string? _history;
-
-    /// <summary>The files of an archive that were listed last. They include all that follow the target.</summary>
-    private IReadOnlyList<ArchivedFile> _listed = [];
 
     /// <summary>Reads the keys and the credentials that the arguments name.</summary>
     /// <param name="error">Gets the progress of a long listing, and failures that the command outlasts.</param>
@@ -196,26 +193,6 @@ internal sealed class BackupLocation : IDisposable
         }
     }
 
-    /// <summary>
-    /// The backups that may follow a restore's target, of any incarnation: those of the archive, or else the named
-    /// files and those beside them.
-    /// </summary>
-    public async Task<List<LaterFile>> LaterFilesAsync(long revision, DateTimeOffset time, BackupHeader restored)
-    {
-        if (_store is null)
-        {
-            return LaterFile.Beside(_arguments.Positional, revision, time, restored, _identities, Warn);
-        }
-
-        var own = BackupOwner.Of(restored).History;
-        var files = _singleFileUrl is null ? _listed : await FilesOfAsync(own);
-        return
-        [
-            .. from file in files.Concat(await OtherHistoriesAsync(own))
-            select new LaterFile(InputOf(file), file.History, file.Since, file.Revision, file.CreatedAt),
-        ];
-    }
-
     /// <summary>Reads the first backup of each range, to learn the time at which that range really begins.</summary>
     public ArchivedHistory WithExactTimes(ArchivedHistory history) => new(history.Name, history.Files, EarliestTimeOf);
 
@@ -228,46 +205,6 @@ internal sealed class BackupLocation : IDisposable
     private static bool IsUrl(string word) => word.Contains("://", StringComparison.Ordinal);
 
     private static BackupException UsageError(string message) => new(message, ExitCode.Usage);
-
-    // Credentials that may only read one file suffice to restore it.
-    private async Task<IEnumerable<ArchivedFile>> FilesOfAsync(string history)
-    {
-        try
-        {
-            return (await ListAsync(history, start: null)).SelectMany(one => one.Files);
-        }
-        catch (S3RejectedException failed)
-        {
-            Warn($"REVOKED TOKENS MAY WORK AGAIN: the later backups can't be listed: {failed.Message}");
-            return [];
-        }
-    }
-
-    private async Task<List<ArchivedFile>> OtherHistoriesAsync(string own)
-    {
-        // The user may have named the subdirectory of one history.
-        using var parent =
-            _store is FolderStore && Path.GetFileName(Path.TrimEndingDirectorySeparator(_store.Location)) == own
-                ? new FolderStore(Path.GetFullPath(Path.Combine(_store.Location, "..")), _identities)
-                : null;
-        if ((_history ?? _singleFileUrl) is null && parent is null)
-        {
-            // Nothing has chosen a history, so the archive has only one.
-            return [];
-        }
-
-        try
-        {
-            var all = (parent ?? _store!).ListAsync(history: null, start: null, default);
-            return await all.Where(file => file.History != own && ArchivedFile.IsHistoryName(file.History))
-                .ToListAsync();
-        }
-        catch (Exception failed) when (failed is BackupException or S3RejectedException or UnauthorizedAccessException)
-        {
-            Warn($"REVOKED TOKENS MAY WORK AGAIN: the cluster's other incarnations can't be listed: {failed.Message}");
-            return [];
-        }
-    }
 
     private DateTimeOffset EarliestTimeOf(ArchivedFile full)
     {
@@ -328,14 +265,15 @@ internal sealed class BackupLocation : IDisposable
             // The old files that were fetched anyway have gaps between them, so plan only with those since the start.
             var recent = seen.Without(file => file.CreatedAt < start.Time);
 
-            // Otherwise a slightly slow clock may have dated the newest files before the start.
+            // Require a file well after the start, because a slow clock may have dated the newest ones before it.
             var hasMargin = recent.Files.Any(file => file.CreatedAt >= start.Time + MisdatedFiles.Tolerance);
             if (
                 hasMargin
                 && recent.RangeOf(target with { Revision = target.Revision ?? seen.Files[^1].Revision }) is not null
             )
             {
-                if (target == default)
+                var wantsNewest = target == default;
+                if (wantsNewest)
                 {
                     Warn(
                         $"only files dated after {start.Time:u} were considered. If the nodes' clocks were set back "
