@@ -1,4 +1,3 @@
-using RaftCluster.Chaos.History;
 using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Leaderless;
