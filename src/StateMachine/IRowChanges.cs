@@ -9,6 +9,9 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal interface IRowChanges
 {
+    /// <summary>This many rows of up to 8 KiB fit into the memory for prefetched rows.</summary>
+    const int ExpectedAtOnce = 64;
+
     /// <summary>Writes the newest store format from here on, which older versions don't open.</summary>
     void UseNewestFormat();
 
@@ -31,6 +34,12 @@ internal interface IRowChanges
     /// last found is no longer selected.
     /// </summary>
     void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key);
+
+    /// <summary>
+    /// Announces the next rows of a run that is too long to be fetched at once, and forgets the earlier ones.
+    /// </summary>
+    /// <param name="next">At most <see cref="ExpectedAtOnce"/> rows.</param>
+    void ExpectInstead(ReadOnlySpan<RowId> next);
 
     /// <summary>
     /// Announces that this transaction will write many new rows between two keys, inclusive, and that nobody will read

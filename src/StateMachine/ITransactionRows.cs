@@ -53,7 +53,8 @@ internal interface ITransactionRows
     /// The rows on a lease or listed with it, in the order of their tables' names' length, names and keys. The caller
     /// may remove them while it iterates.
     /// </summary>
-    IReadOnlyList<RowName> RowsOfLease(long lease);
+    /// <remarks>The rows are prefetched while they are enumerated, for a caller that looks up each.</remarks>
+    IEnumerable<RowName> RowsOfLease(long lease);
 
     /// <summary>
     /// Fails the transaction at the current operation. That operation's result and all of the transaction's changes are

@@ -8,6 +8,13 @@ internal readonly record struct RowId(byte[] Table, byte[] Key)
     /// </summary>
     public static IComparer<RowId> Order { get; } = Comparer<RowId>.Create(Compare);
 
+    /// <summary>Compares the bytes, where the record's own equality compares references.</summary>
+    public static IEqualityComparer<RowId> Equality { get; } =
+        EqualityComparer<RowId>.Create(
+            static (left, right) => Compare(left, right) == 0,
+            static row => KeysByBytes.Instance.GetHashCode(row.Key) ^ KeysByBytes.Instance.GetHashCode(row.Table)
+        );
+
     private static int Compare(RowId left, RowId right)
     {
         var order = left.Table.Length.CompareTo(right.Table.Length);

@@ -110,8 +110,14 @@ internal sealed partial class EntryApplication
 
     private void WriteRows(in AppliedPosition position, ReadOnlySpan<OverlayRow> rows, ref bool hasRevision)
     {
-        foreach (var row in rows)
+        for (var at = 0; at < rows.Length; at++)
         {
+            if (at % IRowChanges.ExpectedAtOnce == 0)
+            {
+                _rows.ExpectLeased(rows[at..]);
+            }
+
+            var row = rows[at];
             if (row.IsChanged)
             {
                 BeginRevisionOnce(position, ref hasRevision);

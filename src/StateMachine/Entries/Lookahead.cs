@@ -21,6 +21,21 @@ internal static class Lookahead
         }
     }
 
+    /// <summary>Announces the first of the rows that remain to be written, if the end of a lease removes them.</summary>
+    public static void ExpectLeased(this IRowChanges rows, ReadOnlySpan<OverlayRow> remaining)
+    {
+        if (
+            remaining
+            is [{ Before.Lease: > 0, Metadata.Exists: false }, ..]
+                and { Length: >= IRowChanges.ExpectedAtOnce }
+        )
+        {
+            rows.ExpectInstead(
+                Array.ConvertAll(remaining[..IRowChanges.ExpectedAtOnce].ToArray(), static row => row.Id)
+            );
+        }
+    }
+
     /// <summary>Announces the rows that a transaction puts when its conditions hold.</summary>
     public static void Expect(this IRowChanges rows, Transaction transaction)
     {

@@ -16,20 +16,22 @@ public static class LeftOverLeases
         view.ReadNote(Note) is { Length: sizeof(long) } note ? BinaryPrimitives.ReadInt64LittleEndian(note) : 0;
 
     /// <summary>Returns a test for rows of <see cref="SystemTables.Leases"/>, which is true for those left over.</summary>
-    public static Func<Row, bool> In(IRowReader view) =>
-        DropOf(view) == 0
-            ? static _ => false
-            : lease => MayBe(lease.Value.Span) && !view.RowsOfLease(LeaseRecord.IdOf(lease.Key.Span)).Any();
+    public static Func<Row, bool> In(IRowReader view)
+    {
+        var drop = DropOf(view);
+        return lease => MayBe(lease, drop) && !view.RowsOfLease(LeaseRecord.IdOf(lease.Key.Span)).Any();
+    }
 
     /// <summary>Whether a lease was left over before this transaction.</summary>
     internal static bool Has(Overlay rows, long id) =>
         rows.LeftOverDrop > 0
         && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is { } lease
-        && lease.Created < rows.LeftOverDrop
-        && MayBe(lease.Value.Span)
+        && MayBe(lease, rows.LeftOverDrop)
         && rows.Lists.WasEmpty(id);
 
     // A lease that other sites know may get rows from them, so it lasts until its deadline.
-    private static bool MayBe(ReadOnlySpan<byte> json) =>
-        LeaseRecord.IsImplicit(json) && LeaseRecord.Read(json).SharedId == 0;
+    private static bool MayBe(Row lease, long drop) =>
+        lease.Created < drop
+        && LeaseRecord.IsImplicit(lease.Value.Span)
+        && LeaseRecord.Read(lease.Value.Span).SharedId == 0;
 }

@@ -6,9 +6,9 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal sealed class LeaseLists(IRowChanges rows)
 {
-    // By lease and row: true if the row is added, false if it is removed. Sorted, so that all nodes apply them in one
-    // order.
-    private readonly SortedDictionary<long, SortedDictionary<RowId, bool>> _lists = [];
+    // By lease and row: true if the row is added, false if it is removed. A list keeps the order in which its rows came,
+    // which is the same on all nodes.
+    private readonly SortedDictionary<long, Dictionary<RowId, bool>> _lists = [];
 
     // The change in each lease's row count, relative to the store.
     private readonly Dictionary<long, long> _countDeltas = [];
@@ -29,7 +29,7 @@ internal sealed class LeaseLists(IRowChanges rows)
     {
         if (!_lists.TryGetValue(lease, out var list))
         {
-            _lists.Add(lease, list = new SortedDictionary<RowId, bool>(RowId.Order));
+            _lists.Add(lease, list = new Dictionary<RowId, bool>(RowId.Equality));
         }
 
         list[row] = listed;

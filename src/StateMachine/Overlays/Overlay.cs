@@ -287,8 +287,20 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     public void Detach(long lease, string table, ReadOnlySpan<byte> key) =>
         Lists.Set(lease, new RowId(Utf8(table), key.ToArray()), listed: false);
 
-    public IReadOnlyList<RowName> RowsOfLease(long lease) =>
-        [.. Lists.RowsOf(lease).Select(row => new RowName(Names.Of(row.Table), row.Key))];
+    public IEnumerable<RowName> RowsOfLease(long lease)
+    {
+        const int AtOnce = IRowChanges.ExpectedAtOnce;
+        var listed = Lists.RowsOf(lease);
+        for (var at = 0; at < listed.Count; at++)
+        {
+            if (at % AtOnce == 0 && at + AtOnce <= listed.Count)
+            {
+                rows.ExpectInstead(CollectionsMarshal.AsSpan(listed).Slice(at, AtOnce));
+            }
+
+            yield return new RowName(Names.Of(listed[at].Table), listed[at].Key);
+        }
+    }
 
     /// <summary>
     /// Drops history: raises the floor (the oldest readable revision), at most to the revision before this transaction.

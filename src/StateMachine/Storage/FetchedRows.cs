@@ -22,6 +22,9 @@ internal sealed class FetchedRows(Database database)
 
     private byte[] Bytes => _bytes ??= GC.AllocateUninitializedArray<byte>(MaxBytes);
 
+    /// <summary>Whether a key or record did not fit. Nothing more is fetched then.</summary>
+    public bool IsFull => _usedBytes == MaxBytes;
+
     /// <summary>Queues a row for prefetching.</summary>
     public void Expect(ReadOnlySpan<byte> rowKey)
     {

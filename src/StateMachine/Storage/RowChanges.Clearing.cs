@@ -153,9 +153,8 @@ internal sealed partial class RowChanges
             return;
         }
 
-        // Supersede copies the version to the history. The tombstone's key reuses the prefix whose length it returns.
-        var prefixLength = Supersede(_found.Key, _found.Metadata, _found.Record);
-        PutTombstone(prefixLength, clearedAt);
+        PutTombstone(_found.Key, clearedAt);
+        Supersede(_found.Key, _found.Metadata, _found.Record);
         batch.Delete(Family.Rows, _found.Key);
         if (_found.Metadata.Lease > 0 && Cleared.StayListedIn(RowKey.TableOf(_found.Key)))
         {

@@ -122,6 +122,21 @@ internal sealed partial class RowChanges(
         _fetched.Expect(rowKey);
     }
 
+    public void ExpectInstead(ReadOnlySpan<RowId> next)
+    {
+        // Rows so long that they overflow the buffer would only be read once more.
+        if (_fetched.IsFull)
+        {
+            return;
+        }
+
+        _fetched.Clear();
+        foreach (var row in next)
+        {
+            _fetched.Expect(_found.MoveTo(row.Table, row.Key));
+        }
+    }
+
     public bool TryExpectNew(ReadOnlySpan<byte> table, ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
     {
         var (from, to) = RowKey.Range(table, new KeyRange(first.ToArray(), (byte[])[.. last, 0]));
@@ -371,9 +386,10 @@ internal sealed partial class RowChanges(
         var size = TableSizes.Of(rowKey, record);
         OnTableChanged(RowKey.TableOf(rowKey), new TableSize(-size.Rows, -size.Bytes), revision);
 
-        // The history gets two records in the row's group: the removed version, and a tombstone at this revision.
-        var groupLength = Supersede(rowKey, metadata, record);
-        PutTombstone(groupLength, revision);
+        // The history gets two records in the row's group: a tombstone at this revision, and the removed version. They
+        // sort in this order, and RocksDB needs no search for a key that follows the last one.
+        PutTombstone(rowKey, revision);
+        Supersede(rowKey, metadata, record);
         batch.Delete(Family.Rows, rowKey);
         database.Unflushed.Add(rowKey);
         database.CreditOf(Family.Rows).OnDeleted(rowKey, record.Length);
@@ -385,12 +401,10 @@ internal sealed partial class RowChanges(
         _cache.Remove(rowKey);
     }
 
-    /// <summary>
-    /// Records in the history that a row was removed. It reuses the group that <see cref="Supersede"/> has left in
-    /// <c>_historyKey</c>.
-    /// </summary>
-    private void PutTombstone(int groupLength, long revision)
+    /// <summary>Records in the history that a row was removed.</summary>
+    private void PutTombstone(ReadOnlySpan<byte> rowKey, long revision)
     {
+        var groupLength = HistoryKey.WriteGroup(ref _historyKey, rowKey);
         Span<byte> tombstone = stackalloc byte[RowRecord.TombstoneLength];
         RowRecord.WriteTombstone(tombstone, revision);
         batch.Put(
@@ -401,12 +415,11 @@ internal sealed partial class RowChanges(
     }
 
     /// <summary>Moves the current version, if any, unchanged into the history.</summary>
-    /// <returns>The length of the row's group in the history key's buffer; 0 when there was none.</returns>
-    private int Supersede(ReadOnlySpan<byte> rowKey, in RowMetadata metadata, ReadOnlySpan<byte> record)
+    private void Supersede(ReadOnlySpan<byte> rowKey, in RowMetadata metadata, ReadOnlySpan<byte> record)
     {
         if (!metadata.Exists)
         {
-            return 0;
+            return;
         }
 
         var groupLength = HistoryKey.WriteGroup(ref _historyKey, rowKey);
@@ -421,8 +434,6 @@ internal sealed partial class RowChanges(
         {
             batch.Put(Family.History, _historyKey.AsSpan(0, length), record);
         }
-
-        return groupLength;
     }
 
     /// <summary>Makes a row's new state visible to the entry's later transactions, if there are any.</summary>
