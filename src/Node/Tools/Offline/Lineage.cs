@@ -62,17 +62,36 @@ internal sealed class Lineage
     }
 
     /// <summary>
-    /// Finds the start of a later incarnation, or of its nearest ancestor, that has no news for the restored rows.
+    /// Finds the newest recorded start that a later incarnation descends from, and whose revocations the restored rows
+    /// reflect. All that it has changed since is news.
     /// </summary>
     /// <returns>
-    /// The incarnation that began there. Null if none is recorded, or if the later one has inherited changes that the
-    /// restored rows don't reflect, as when it forks after the restore's target.
+    /// The incarnation that began there, and whether its record is in the restored rows instead of the later ones. Null
+    /// if no start is recorded, or if the later incarnation descends from the restore's target itself.
     /// </returns>
-    public string? FindKnownStart(IRowReader later, string incarnation) =>
-        ForksOf(later, incarnation)
-            .TakeWhile(one => !_ancestors.Contains(one.Incarnation))
-            .FirstOrDefault(one => Knows(one.Fork.Parent, one.Fork.Revision))
-            .Incarnation;
+    public (string Incarnation, bool IsOwn)? FindKnownStart(IRowReader later, string incarnation)
+    {
+        foreach (var (child, fork) in ForksOf(later, incarnation))
+        {
+            if (_ancestors.Contains(child))
+            {
+                break;
+            }
+
+            if (Knows(fork.Parent, fork.Revision))
+            {
+                return (child, IsOwn: false);
+            }
+
+            // Both have left this parent, and the restored rows did so first.
+            if (_ancestors.IndexOf(fork.Parent) is > 0 and var parent)
+            {
+                return (_ancestors[parent - 1], IsOwn: true);
+            }
+        }
+
+        return null;
+    }
 
     /// <summary>Whether a later incarnation is proven to descend from another cluster of the same name.</summary>
     public bool IsUnrelatedTo(IRowReader later, string incarnation)
@@ -82,12 +101,12 @@ internal sealed class Lineage
     }
 
     /// <summary>The version of a token, role or issuer against which a later incarnation's versions are news.</summary>
-    /// <param name="later">The rows of that incarnation.</param>
-    /// <param name="start">The result of <see cref="FindKnownStart"/>.</param>
+    /// <param name="rows">The rows that have the record of the start.</param>
+    /// <param name="start">The incarnation that <see cref="FindKnownStart"/> has found.</param>
     /// <returns>Null if it began without one.</returns>
-    public AccessVersion? VersionAtStart(IRowReader later, string start, string table, string name)
+    public AccessVersion? VersionAtStart(IRowReader rows, string start, string table, string name)
     {
-        if (Notes.ForkOf(later, NoteOf(start, table, name)) is not [_, ..] note)
+        if (Notes.ForkOf(rows, NoteOf(start, table, name)) is not [_, ..] note)
         {
             return null;
         }

@@ -17,6 +17,7 @@ namespace RaftCluster.Node.Tools.Offline;
 internal sealed class RestoredAccess
 {
     private readonly Dictionary<(string Table, string Name), RestoredCredential> _credentials;
+    private readonly string _folder;
     private readonly string _incarnation;
 
     // The later rows of $revoked. Without them, 'site check' would copy a revoked token back from another site.
@@ -24,8 +25,9 @@ internal sealed class RestoredAccess
     private readonly List<KnownAccess> _known = [];
     private bool _hasAddedRevision;
 
-    private RestoredAccess(IRowReader rows, string incarnation)
+    private RestoredAccess(IRowReader rows, string folder, string incarnation)
     {
+        _folder = folder;
         (Position, _incarnation, Lineage) = (rows.Position, incarnation, new Lineage(rows, incarnation));
         _credentials = InheritedAccess
             .Of(rows)
@@ -49,7 +51,7 @@ internal sealed class RestoredAccess
     {
         using var store = RowStore.Open(folder);
         using var rows = store.Read();
-        var access = new RestoredAccess(rows, incarnation);
+        var access = new RestoredAccess(rows, folder, incarnation);
         return access._credentials.Count > 0 ? access : null;
     }
 
@@ -80,12 +82,14 @@ internal sealed class RestoredAccess
 
         // Without a known start, the later rows are taken to descend from the restored ones.
         var start = incarnation is null ? null : Lineage.FindKnownStart(later, incarnation);
+        using var ownStore = start is { IsOwn: true } ? RowStore.Open(_folder) : null;
+        using var ownRows = ownStore?.Read();
         foreach (var ((table, name), own) in _credentials)
         {
             var key = Encoding.UTF8.GetBytes(name);
             if (start is not null)
             {
-                own.First = Lineage.VersionAtStart(later, start, table, name);
+                own.First = Lineage.VersionAtStart(ownRows ?? later, start.Value.Incarnation, table, name);
             }
 
             if (later.Get(table, key, revision) is { } row)

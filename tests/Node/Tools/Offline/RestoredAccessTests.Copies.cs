@@ -166,6 +166,24 @@ public sealed partial class RestoredAccessTests
     }
 
     [Fact]
+    public async Task Copy_of_the_parents_newer_rows_revokes_only_what_both_had()
+    {
+        _live.Do(Put(Tokens, "revoked", Writer), Put(Tokens, "rotated", Writer));
+        var (_, monday) = await ArchiveAsync(_live, BackupFiles.Header);
+        using var successor = await CopyAsync(monday);
+        _live.Do(new Operation.Delete(Tokens, Bytes("revoked")));
+        var (_, tuesday) = await ArchiveAsync(_live, BackupFiles.Header);
+        using var copy = await CopyAsync(tuesday);
+        successor.Rows.Do(Put(Tokens, "new", Writer), Put(Tokens, "rotated", Rotated));
+        var (_, file) = await ArchiveAsync(successor.Rows, successor.Header);
+        await ArchiveCompactedAsync(copy);
+
+        await RestoreAsync(file);
+
+        Assert.Equal(["new", "rotated"], Restored(Tokens).Keys);
+    }
+
+    [Fact]
     public async Task Copy_that_was_recovered_from_a_disk_revokes_only_what_it_had()
     {
         var disk = _folder.Sub("disk");
