@@ -60,11 +60,9 @@ internal sealed partial class EntryApplication
         // Known is the range's size at an earlier revision, so that its rows need not all be counted now.
         var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
 
-        // A site ends the leases now. Other sites may know them and send more rows, so they can't count as left over.
         var isLazy =
             _entryFormat >= EntryFormats.OfLazyDrops
             && clearing.DropsTable
-            && _shared.LocalSiteName is null
             && size.Rows > 0
             && overlay.StoredSizeOf(SystemTables.Leases).Rows > 0;
         if (isLazy)

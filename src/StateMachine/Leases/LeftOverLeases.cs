@@ -29,9 +29,5 @@ public static class LeftOverLeases
         && MayBe(lease, rows.LeftOverDrop)
         && rows.Lists.WasEmpty(id);
 
-    // A lease that other sites know may get rows from them, so it lasts until its deadline.
-    private static bool MayBe(Row lease, long drop) =>
-        lease.Created < drop
-        && LeaseRecord.IsImplicit(lease.Value.Span)
-        && LeaseRecord.Read(lease.Value.Span).SharedId == 0;
+    private static bool MayBe(Row lease, long drop) => lease.Created < drop && LeaseRecord.IsImplicit(lease.Value.Span);
 }

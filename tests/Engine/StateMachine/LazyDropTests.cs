@@ -72,14 +72,19 @@ public sealed class LazyDropTests
     }
 
     [Fact]
-    public void Site_ends_the_leases_in_the_revision_of_the_drop()
+    public void Left_over_lease_that_other_sites_know_is_not_renewed()
     {
         using var member = new Member(Lazy);
+        var renewal = Encode(new Operation.RenewExpiry(2));
         member.Apply(_becomeSite, Encode(PutOn(new(0, 5_000), "a")));
+        var renewed = Assert.Single(member.Apply(renewal));
 
-        member.Apply(_drop);
+        var outcomes = member.Apply(_drop, renewal);
 
-        Assert.Empty(member.Store.Keys(KeyRange.All, table: SystemTables.Leases));
+        Assert.EndsWith($"{new OperationResult.Merged(true)}", renewed, StringComparison.Ordinal);
+        Assert.EndsWith($"{new OperationResult.Merged(false)}", outcomes[1], StringComparison.Ordinal);
+        Assert.Empty(member.Leases());
+        Assert.Equal(["2"], member.Store.Keys(KeyRange.All, table: SystemTables.Leases));
     }
 
     [Fact]
@@ -186,7 +191,7 @@ public sealed class LazyDropTests
                 case 5:
                     busy.RestartOnSnapshot();
                     break;
-                case 6 when step > 120:
+                case 6 when step > 40:
                     All(_becomeSite);
                     break;
             }
@@ -222,6 +227,7 @@ public sealed class LazyDropTests
             8 => EntryCodec.EncodeTransaction(Put(Key(), table: Table())),
             9 => EntryCodec.EncodeTransaction(DeleteRange(Key(), "z", Table())),
             10 => Encode(new Operation.GrantLease(10_000, null) { Id = Id() }),
+            11 => Encode(new Operation.RenewExpiry(Id())),
             < 14 => Encode(PutOn(new(0, 5_000), Key(), Table())),
             _ => Encode(PutOn(new(Id(), 0), Key(), Table())),
         };
