@@ -142,4 +142,8 @@ public sealed record WriteOptions
     public ClientSession? Session { get; init; }
 
     internal static WriteOptions Default { get; } = new();
+
+    /// <summary>For a call that needs the write's result, which the durability leader does not wait for.</summary>
+    internal WriteOptions AtLeastQuorum() =>
+        Durability is Durability.Leader ? this with { Durability = Durability.Quorum } : this;
 }

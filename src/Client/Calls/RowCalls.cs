@@ -136,7 +136,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         CancellationToken cancellation
     )
     {
-        options ??= WriteOptions.Default;
+        options = (options ?? WriteOptions.Default).AtLeastQuorum();
         var call = requests.Write($"{name}.insert", HttpMethod.Post, path, value, RequireNoExpiry(options));
         var response = await dispatcher.SendAsync(call, cancellation);
         // An insert creates its row, so the missing thing is the table.
@@ -411,7 +411,10 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     private static WriteOptions RequireNoExpiry(WriteOptions options) =>
         options is { TimeToLive: null, Lease: null }
             ? options
-            : throw new ArgumentException("A time to live or a lease can be set only by a put.", nameof(options));
+            : throw new ArgumentException(
+                "Only a put can set a lease, and only a put or a patch a time to live.",
+                nameof(options)
+            );
 
     private static string TtlQuery(TimeSpan? time) =>
         time is not { } ttl ? "" : $"?ttl={(ttl == Timeout.InfiniteTimeSpan ? "never" : WireNames.Of(ttl))}";

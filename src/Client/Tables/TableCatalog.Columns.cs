@@ -46,7 +46,7 @@ public partial class TableCatalog
         var json = JsonSerializer.SerializeToNode(column, ClientJson.Default.Column)!.AsObject();
         _ = json.Remove("name");
         var body = Encoding.UTF8.GetBytes(json.ToJsonString());
-        options = (options ?? WriteOptions.Default) with { ContentType = "application/json" };
+        options = (options ?? WriteOptions.Default).AtLeastQuorum() with { ContentType = "application/json" };
         return ChangeAsync(
             _requests.Write("column.add", HttpMethod.Put, PathOf(table, column.Name) + query, body, options),
             cancellation
@@ -71,7 +71,7 @@ public partial class TableCatalog
                 HttpMethod.Delete,
                 PathOf(table, column),
                 body: default,
-                options ?? WriteOptions.Default
+                (options ?? WriteOptions.Default).AtLeastQuorum()
             ),
             cancellation
         );

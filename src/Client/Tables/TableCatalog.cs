@@ -192,7 +192,7 @@ public partial class TableCatalog
         CancellationToken cancellation
     )
     {
-        options = (options ?? WriteOptions.Default) with { ContentType = "application/json" };
+        options = (options ?? WriteOptions.Default).AtLeastQuorum() with { ContentType = "application/json" };
         return ChangeAsync(
             _requests.Write(
                 "table.define",
@@ -376,7 +376,7 @@ public partial class TableCatalog
                 HttpMethod.Delete,
                 $"{Path}/{KeyPath.Encode(name)}",
                 body: default,
-                options ?? WriteOptions.Default
+                (options ?? WriteOptions.Default).AtLeastQuorum()
             ),
             cancellation
         );

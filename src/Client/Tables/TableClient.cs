@@ -150,7 +150,7 @@ public class TableClient
 
     /// <summary>Inserts a row under a key that the cluster generates.</summary>
     /// <param name="json">A JSON object of the table's columns.</param>
-    /// <param name="options">The durability and the fences.</param>
+    /// <param name="options">The fences and the durability, which is raised to at least quorum.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<InsertResult> InsertAsync(
         ReadOnlyMemory<byte> json,

@@ -285,11 +285,10 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
         var isUnconditional = options.When == Precondition.None || options.When == Precondition.Exists;
         while ((await rows.GetAsync(key, RowUpdate.ReadBefore(options), cancellation)).Row is { } current)
         {
-            var write = options with
+            var write = options.AtLeastQuorum() with
             {
                 When = isUnconditional ? Precondition.AtRevision(current.Revision) : options.When,
                 ThrowOnRefusal = isUnconditional ? false : options.ThrowOnRefusal,
-                Durability = options.Durability is Durability.Leader ? Durability.Quorum : options.Durability,
                 Lease = options.TimeToLive is null ? current.Lease : null,
             };
             var row = MergePatch.Bytes(change(Parse(current.Value)));

@@ -243,7 +243,7 @@ public class TableClient<T>
     /// <summary>Inserts a row under a key that the cluster generates.</summary>
     /// <remarks>As in <see cref="PutAsync"/>, a column that your serializer omits gets its default.</remarks>
     /// <param name="value">The row's value.</param>
-    /// <param name="options">The durability and the fences.</param>
+    /// <param name="options">The fences and the durability, which is raised to at least quorum.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<InsertResult> InsertAsync(
         T value,

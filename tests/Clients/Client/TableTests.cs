@@ -318,6 +318,28 @@ public sealed partial class TableTests : IDisposable
         Assert.Equal("""{"name":"Ada","logins":1}""", _script.Requests[0].Body);
     }
 
+    [Theory]
+    [InlineData(Durability.Leader, null)]
+    [InlineData(Durability.All, "all")]
+    public async Task A_write_that_needs_its_result_waits_for_at_least_a_quorum(Durability durability, string? sent)
+    {
+        using var client = _script
+            .Json(201, """{"key":"9","revision":9,"version":1}""")
+            .Json(200, """{"revision":10,"version":2}""")
+            .Json(200, """{"revision":11,"count":1}""")
+            .Client(_time);
+        var options = new WriteOptions { Durability = durability };
+
+        await client.Table("users").InsertAsync("{}"u8.ToArray(), options, Cancellation);
+        await client.Tables.DropColumnAsync("users", "name", options, Cancellation);
+        await client.Tables.DropAsync("users", options, Cancellation);
+
+        Assert.Equal(
+            [sent, sent, sent],
+            _script.Requests.Select(one => one.Headers.GetValueOrDefault("Raft-Durability"))
+        );
+    }
+
     [Fact]
     public async Task List_filters_on_the_node_pages_at_one_revision_and_keeps_the_json()
     {
