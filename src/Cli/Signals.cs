@@ -7,6 +7,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal sealed class Signals : IDisposable
 {
+    // These are never disposed, because a handler may still run after its registration is.
     private readonly CancellationTokenSource _stop = new();
     private readonly CancellationTokenSource _hurry = new();
     private readonly PosixSignalRegistration[] _registrations;
@@ -32,9 +33,6 @@ internal sealed class Signals : IDisposable
         {
             registration.Dispose();
         }
-
-        _stop.Dispose();
-        _hurry.Dispose();
     }
 
     private void On(PosixSignalContext signal)

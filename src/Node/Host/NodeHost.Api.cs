@@ -126,10 +126,11 @@ internal sealed partial class NodeHost
             feature.Register(api, logging);
         }
 
+        ApiListener? listener = null;
         try
         {
             // Network is set in a simulation, where the node opens no port.
-            var listener = options.Network is not null
+            listener = options.Network is not null
                 ? null
                 : await ApiListener.StartAsync(
                     options.HttpEndPoint,
@@ -154,6 +155,7 @@ internal sealed partial class NodeHost
                 await feature.DisposeAsync();
             }
 
+            listener?.Dispose();
             reads.Dispose();
             await feeds.DisposeAsync();
             forwarder.Dispose();

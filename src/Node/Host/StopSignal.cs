@@ -8,6 +8,8 @@ namespace RaftCluster.Node.Host;
 internal sealed class StopSignal : IDisposable
 {
     private readonly TaskCompletionSource _requested = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // These are never disposed, because a handler may still run after its registration is.
     private readonly CancellationTokenSource _stopping = new();
     private readonly CancellationTokenSource _hurry = new();
     private readonly PosixSignalRegistration[] _signals;
@@ -40,8 +42,6 @@ internal sealed class StopSignal : IDisposable
         {
             signal.Dispose();
         }
-
-        _hurry.Dispose();
     }
 
     private void OnSignal(PosixSignalContext context)

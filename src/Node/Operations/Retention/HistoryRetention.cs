@@ -70,8 +70,8 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     // The floor up to which old versions were removed; -1 before the first complete sweep.
     private long _sweptFloor = -1;
 
-    // The revision and the floor at the last complete attempt to reclaim space; default if one is needed in any case.
-    private (long Revision, long Floor) _lastReclaimed;
+    // The revision and the floor at the last complete attempt to reclaim space; null if one is needed in any case.
+    private (long Revision, long Floor)? _lastReclaimed;
 
     // The timestamp of the last attempt, and the minimum pause after it, which grows while attempts are incomplete.
     private long _reclaimedAt;
@@ -154,13 +154,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             return CheckInterval;
         }
 
-        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_loops.Token);
-        using var limit = _time.CreateTimer(
-            static source => ((CancellationTokenSource)source!).Cancel(),
-            expiry,
-            _timeLimit,
-            Timeout.InfiniteTimeSpan
-        );
+        using var expiry = new TimeLimit(_timeLimit, _time, _loops.Token);
         // If the proposal is rejected or its outcome unknown, the next check on the leader tries again.
         if (
             await _consensus.ProposeAsync(
@@ -228,7 +222,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             _isSettling = settled > 0 && !_store.IsSettled;
             if (settled > 0)
             {
-                _lastReclaimed = default; // There is new space to reclaim.
+                _lastReclaimed = null; // There is new space to reclaim.
                 return SweepInterval;
             }
 
@@ -284,7 +278,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
 
         // A low disk is reclaimed soon after any write. Any other waits for ReclaimInterval, and for a new floor.
         var isLow = diskSpace().IsLow;
-        if (!isLow && (_time.GetElapsedTime(_reclaimedAt) < ReclaimInterval || _lastReclaimed.Floor == floor))
+        if (!isLow && (_time.GetElapsedTime(_reclaimedAt) < ReclaimInterval || _lastReclaimed?.Floor == floor))
         {
             return;
         }
@@ -298,7 +292,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
 
         _reclaimedAt = _time.GetTimestamp();
-        _lastReclaimed = isComplete ? (revision, floor) : default;
+        _lastReclaimed = isComplete ? (revision, floor) : null;
         // An attempt is incomplete if a rewrite did not fit the free space. It still costs reading the data, so double
         // the pause, up to ReclaimInterval.
         _reclaimPause = isComplete ? LowDiskReclaimInterval : Backoff.Next(_reclaimPause, ReclaimInterval);
@@ -312,7 +306,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             LogTooLittle(_logger, diskSpace().Free);
         }
 
-        _hasWarnedIncomplete = !isComplete;
+        _hasWarnedIncomplete = !isComplete && (isLow || _hasWarnedIncomplete);
     }
 
     [LoggerMessage(
