@@ -17,7 +17,10 @@ namespace RaftCluster.Node.Consensus.Hosting;
 /// <remarks>
 /// A channel is one kind of traffic, such as entries or votes, with a connection of its own. A node's history span is
 /// the times of its history's first and last write. Two history spans contradict each other if the nodes have the same
-/// cluster id but different histories, as after a majority has restarted with empty folders.
+/// cluster id but different histories, as after a majority has restarted with empty folders. A clone is a second
+/// process with a member's name. The channels Identity and Timing carry only a handshake.
+/// A caller is checked in this order: its hello, whether it was removed, and whether it is a clone. Identity only asks
+/// which process responds here, so it is open to strangers and clones, and ends before the last check.
 /// </remarks>
 internal sealed partial class PeerServer(
     PeerIdentity identity,
@@ -96,9 +99,9 @@ internal sealed partial class PeerServer(
             return;
         }
 
-        if (await CheckCallerAsync(connection, hello) is { } clone)
+        if (await CheckCloneAtHelloAsync(connection, hello) is { } clone)
         {
-            // The admission of its original must not make this node log the clone again.
+            // Keyed by process, because admitting the original clears the entry under the name alone.
             if (ShouldLog($"{hello.From} {hello.Process.Id}", clone.Message))
             {
                 Log.Refused(logger, connection.RemoteEndPoint?.ToString(), clone.Message);
@@ -112,7 +115,7 @@ internal sealed partial class PeerServer(
         Admit(connection, hello);
         try
         {
-            // A mere handshake has not passed the AddressGate, so it may report a clone's log.
+            // Timing skips the check of strict addresses, so its log report may be a clone's.
             if (!options.StrictAddresses || hello.Channel != PeerChannel.Timing)
             {
                 identity.OnLogReport?.Invoke(hello.From, hello.HistorySpan, hello.LogReport);
@@ -121,7 +124,7 @@ internal sealed partial class PeerServer(
             await served.RespondAsync(new(Frame.Welcome(CreateWelcome(hello, protocol))));
             served.ReportInterval = protocol >= Frame.FirstWithStreaming ? options.HeartbeatInterval : null;
             served.OnPartialAppend = term => _handler?.ReceivingAppend(hello.From, term);
-            while (await served.ReadAsync() is { } frame && await CheckProcessAsync(connection, hello) is null)
+            while (await served.ReadAsync() is { } frame && await CheckCloneAgainAsync(connection, hello) is null)
             {
                 if (frame.Kind == FrameKind.Append && hello.Channel is (PeerChannel.Entries or PeerChannel.Heartbeats))
                 {
@@ -189,7 +192,7 @@ internal sealed partial class PeerServer(
         // A caller that has lost its disk can't tell a removal from a list that is older than its own addition. So only
         // a node that has just caught up with a leader tells it to exit. To any other, it is a stranger.
         if (
-            hello.Members is { Newest: null }
+            hello.Members is { HasLostDisk: true }
             && callers.Of(hello.From, hello.Configuration) is CallerStanding.Removed
             && !await tryCatchUp()
         )
@@ -263,10 +266,12 @@ internal sealed partial class PeerServer(
             Members = identity.Members(),
         };
 
+    /// <summary>The frame that tells a caller to exit; null for an earlier release, which can't read it.</summary>
+    /// <param name="removedBy">The index of the configuration that removed the caller; 0 for a clone.</param>
     private byte[]? ExclusionOf(in Frame.HelloBody hello, long removedBy, string message) =>
         hello.Members is not null && identity.Members() is { } own ? Frame.Excluded(own, removedBy, message) : null;
 
-    private ValueTask<CloneRejection?> CheckCallerAsync(ConnectionContext connection, in Frame.HelloBody hello)
+    private ValueTask<CloneRejection?> CheckCloneAtHelloAsync(ConnectionContext connection, in Frame.HelloBody hello)
     {
         // An earlier release reports only the index of its configuration.
         var isCommitted = hello.LogReport.Committed.Index >= hello.Configuration;
@@ -280,7 +285,8 @@ internal sealed partial class PeerServer(
         );
     }
 
-    private ValueTask<CloneRejection?> CheckProcessAsync(ConnectionContext connection, in Frame.HelloBody hello) =>
+    // A clone passes the handshake while its original is unreachable, and the original may return at any time.
+    private ValueTask<CloneRejection?> CheckCloneAgainAsync(ConnectionContext connection, in Frame.HelloBody hello) =>
         clones.CheckAsync(
             hello.From,
             hello.Process,
@@ -393,7 +399,7 @@ internal sealed partial class PeerServer(
         callers.Of(hello.From, hello.Configuration) switch
         {
             CallerStanding.Stranger => true,
-            CallerStanding.Removed => identity.Members() is { Newest: null },
+            CallerStanding.Removed => identity.Members() is { HasLostDisk: true },
             _ => false,
         };
 

@@ -17,6 +17,8 @@ internal sealed record MembersReport(long Index, LogMark Committed, ImmutableArr
     /// <summary>The entry of its newest configuration, committed or not; null if it may have lost that.</summary>
     public LogMark? Newest { get; init; }
 
+    public bool HasLostDisk => Newest is null;
+
     public bool IsNewest => Newest?.Index == Index;
 
     /// <summary>Whether the node leads, or has just heard from a leader.</summary>

@@ -27,7 +27,10 @@ internal enum FailoverRole
 /// <summary>The row <c>$failovers</c>, as far as locks and expiries depend on it.</summary>
 internal sealed class FailoverRoles
 {
-    private readonly SortedDictionary<string, (FailoverPhase Phase, bool IsOwn)> _running = new(StringComparer.Ordinal);
+    // By partner. IsFrom means that the failover is from this site to the partner, and not the other way.
+    private readonly SortedDictionary<string, (FailoverPhase Phase, bool IsFrom)> _running = new(
+        StringComparer.Ordinal
+    );
     private readonly FailoverRow _row;
 
     public FailoverRoles(FailoverRow row, string? self)
@@ -43,7 +46,7 @@ internal sealed class FailoverRoles
         {
             if (phase != Ended && (site == self || to == self))
             {
-                _running.TryAdd(site == self ? to : site, (phase, site == self));
+                _running.TryAdd(site == self ? to : site, (phase, IsFrom: site == self));
             }
         }
     }
@@ -57,21 +60,28 @@ internal sealed class FailoverRoles
     /// <summary>
     /// The site that has taken over, as long as it will fetch this site's changes before it hands back.
     /// </summary>
-    public string? Successor => _running.FirstOrDefault(static one => one.Value is (>= Stopping and < Ready, true)).Key;
+    public string? Successor =>
+        _running
+            .FirstOrDefault(static one => one.Value is (Stopping or Stopped or Standby or Returning, IsFrom: true))
+            .Key;
 
+    /// <summary>This site's role towards a partner. Both sites share the phase, but have different roles.</summary>
     public FailoverRole With(string partner) =>
         _running.GetValueOrDefault(partner) switch
         {
-            (< Stopping, _) => FailoverRole.None,
-            (Returned, true) => FailoverRole.Resuming,
-            (_, true) => FailoverRole.Standby,
-            (Returned, _) => FailoverRole.Giving,
-            (< Standby, _) => FailoverRole.Taking,
-            _ => FailoverRole.Active,
+            // This is also the default, for a site that is no partner.
+            (Preparing, _) => FailoverRole.None,
+            (Returned, IsFrom: true) => FailoverRole.Resuming,
+            (_, IsFrom: true) => FailoverRole.Standby,
+            (Stopping or Stopped, IsFrom: false) => FailoverRole.Taking,
+            (Returned, IsFrom: false) => FailoverRole.Giving,
+            // The phases Standby, Returning and Ready, in which the partner is the standby.
+            (_, IsFrom: false) => FailoverRole.Active,
         };
 
     /// <summary>
-    /// Whether the partner may have writes or holders of the moving rows that this site does not know.
+    /// Whether the moving rows are closed to locks and fenced writes here, because the partner may have writes or lock
+    /// holders that this site does not know.
     /// </summary>
     public bool IsClosed(string partner) => With(partner) is not (FailoverRole.None or FailoverRole.Active);
 
@@ -80,7 +90,10 @@ internal sealed class FailoverRoles
         shared.Find(guard.Table) is { } table
         && Moves(partner, table, Encoding.UTF8.GetBytes(guard.Prefix), isPrefix: true);
 
-    /// <summary>All rows of a standby move. At the other site, those stay whose home is not the standby.</summary>
+    /// <summary>
+    /// Whether a key or prefix has rows that move. At the standby, and in a table without homes, all shared rows do.
+    /// Otherwise only those do whose home is the standby, or was taken from it.
+    /// </summary>
     public bool Moves(string partner, SharedTable table, byte[] key, bool isPrefix) =>
         table.Sites.Contains(partner)
         && (

@@ -1,6 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Iterates over a part of a <see cref="RowCursor"/> whose keys are known, at the view's own revision.</summary>
+/// <summary>
+/// Reads a part of a <see cref="RowCursor"/> by looking up its few known keys, instead of scanning over the tombstones
+/// between them. It reads at the view's own revision.
+/// </summary>
 /// <param name="keys">The row keys that may have rows, in key order.</param>
 internal sealed class RowLookups(ReadView view, List<byte[]> keys, bool descending) : IDisposable
 {
@@ -11,17 +14,20 @@ internal sealed class RowLookups(ReadView view, List<byte[]> keys, bool descendi
 
     public ReadOnlySpan<byte> StoredRecord => _found.Bytes;
 
-    /// <summary>What the keys without rows have cost.</summary>
+    /// <summary>What the keys without rows have cost, in steps of an iterator.</summary>
     public long WastedSteps { get; private set; }
+
+    // Whether a range delete has removed the found row, which stays stored until that is settled.
+    private bool IsCleared => view.Cleared.RevisionOf(StoredKey, written: RowRecord.RevisionOf(StoredRecord)) != 0;
 
     public bool Next()
     {
         while (_passed < keys.Count)
         {
             _passed++;
-            Dispose();
+            Unpin();
             _found = view.Database.Get(Family.Rows, StoredKey, view.ReadOptions);
-            if (_found.Found && view.Cleared.RevisionOf(StoredKey, RowRecord.RevisionOf(StoredRecord)) == 0)
+            if (_found.Found && !IsCleared)
             {
                 return true;
             }
@@ -32,7 +38,9 @@ internal sealed class RowLookups(ReadView view, List<byte[]> keys, bool descendi
         return false;
     }
 
-    public void Dispose()
+    public void Dispose() => Unpin();
+
+    private void Unpin()
     {
         _found.Dispose();
         _found = default;

@@ -24,6 +24,8 @@ internal static class ClusterRequests
             ? request.RejectAsync(forbidden)
             : ChangeAtLeaderAsync(request, change, body);
 
+    // A read replica joins, moves and leaves with its own token, so that it needs no administrator's. That token must
+    // affect no other kind of member, and give no vote.
     private static Problem? CheckRight(RequestContext request, MemberChange? change) =>
         request.Caller?.Right == Right.Replica && AffectsOnlyReplicas(request.Node, change)
             ? null
@@ -31,16 +33,16 @@ internal static class ClusterRequests
 
     private static bool AffectsOnlyReplicas(NodeServices node, MemberChange? change)
     {
-        var others = node.Consensus.Status.Members.Select(one => one.Configured).Where(one => !one.IsReplica);
+        var nonReplicas = node.Consensus.Status.Members.Select(one => one.Configured).Where(one => !one.IsReplica);
         return change switch
         {
             null => true,
-            MemberChange.Add { IsReplica: true, Member.Peer: var peer } => !others.Any(one =>
+            MemberChange.Add { IsReplica: true, Member.Peer: var peer } => !nonReplicas.Any(one =>
                 one.Member.Peer.Equals(peer)
             ),
-            MemberChange.Remove or MemberChange.Alter { Role: null, Promotion: null, Priority: null } => others.All(
-                one => one.Id != change.Id
-            ),
+            // Such an Alter changes only addresses.
+            MemberChange.Remove or MemberChange.Alter { Role: null, Promotion: null, Priority: null } =>
+                nonReplicas.All(one => one.Id != change.Id),
             _ => false,
         };
     }
@@ -97,6 +99,7 @@ internal static class ClusterRequests
         }
     }
 
+    /// <summary>Warns if the promotion that an addition names may not take effect for its learner.</summary>
     private static string? PromotionWarning(MemberChange change, MembershipResponse.Done done)
     {
         if (
@@ -110,13 +113,16 @@ internal static class ClusterRequests
         var advice = $"If it stays a learner, run 'raftctl member promote {id}'";
         return (add, learner) switch
         {
+            // The request names no promotion.
             ({ IsPromotionAssigned: false, IsPromotionAmbiguous: false }, _) => null,
             _ when add.Promotion != learner.Promotion => $"{id} is already a member, and keeps its promotion. "
                 + (add.Promotion is Promotion.Auto ? advice : $"To change that, use PATCH /v1/members/{id}"),
+            // The node's own option can overrule only an "auto" that is not stored as assigned.
             (_, { Promotion: not Promotion.Auto } or { IsPromotionAssigned: true }) => null,
             ({ IsPromotionAmbiguous: true }, _) =>
                 $"the option --promote of {id} decides, because this request has no User-Agent, like those of "
                     + $"raftctl before 0.7.0. {advice}",
+            // The state version is too old to store that it was assigned.
             _ => $"until the upgrade is finished, the option --promote of {id} overrules this promotion. {advice}",
         };
     }
