@@ -3,7 +3,7 @@ import { segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { backoff, sleep } from './calls/time.js'
 import { hasCode, RaftClusterError } from './errors.js'
-import { json, read, type ReadOptions, write, type WriteOptions } from './options.js'
+import { json, read, type ReadOptions, writeForResult, type WriteOptions } from './options.js'
 import type { Schemas } from './schemas.js'
 
 /** A later release may add states. */
@@ -34,7 +34,8 @@ export class Indexes<T> {
   async create(name: string, definition: IndexDefinition<T>, options: WriteOptions = {}): Promise<Index> {
     options = optionsFrom(options, READ_AND_WRITE, 'indexes.create')
     const path = `${this.#path}/${segment(name, 'name')}`
-    let index = await this.#dispatcher.json<Index>(write('PUT', path, options, json(definition, 'definition')))
+    const call = writeForResult('PUT', path, options, json(definition, 'definition'))
+    let index = await this.#dispatcher.json<Index>(call)
       .catch(async (error: unknown) => {
         // Only an administrator may create an index, but any reader may find it.
         const found = hasCode(error, 'forbidden') ? await this.#list(options).catch(() => []) : []
@@ -63,7 +64,7 @@ export class Indexes<T> {
   async drop(name: string, options: WriteOptions = {}): Promise<boolean> {
     options = optionsFrom(options, WRITE, 'indexes.drop')
     try {
-      await this.#dispatcher.send(write('DELETE', `${this.#path}/${segment(name, 'name')}`, options))
+      await this.#dispatcher.send(writeForResult('DELETE', `${this.#path}/${segment(name, 'name')}`, options))
       return true
     } catch (error) {
       if (hasCode(error, 'no-such-index')) return false

@@ -37,6 +37,7 @@ export interface WriteOptions extends CallOptions {
   idempotencyKey?: string
   /** The write happens only while this grant lasts. */
   lock?: Fence
+  /** With `leader`, a put, patch, delete or transaction returns before its result is known. Others use `quorum`. */
   durability?: 'quorum' | 'all' | 'leader'
   /** The session that the write belongs to. By default it is the client's own. */
   session?: Session
@@ -71,6 +72,10 @@ export function read(path: string, options: ReadOptions, query?: Call['query']):
 }
 
 export const readRows: typeof read = (...args) => ({ ...read(...args), readsRows: true })
+
+/** For a call that needs the write's result, which the durability `leader` does not wait for. */
+export const writeForResult: typeof write = (method, path, options, rest) =>
+  write(method, path, options.durability === 'leader' ? { ...options, durability: 'quorum' } : options, rest)
 
 export function write(method: string, path: string, options: WriteOptions, rest: Partial<Call> = {}): Call {
   const { timeout, signal, idempotencyKey, lock, durability, session } = options

@@ -9,7 +9,9 @@ import { backoff, sleep } from './calls/time.js'
 import { unlessAbsent } from './errors.js'
 import { type Filter, filterText, operand } from './filters.js'
 import { type IndexDefinition, Indexes } from './indexes.js'
-import { conditionOf, json, lifetimeOf, type ReadOptions, readRows, write, type WriteOptions } from './options.js'
+import {
+  conditionOf, json, lifetimeOf, type ReadOptions, readRows, write, writeForResult, type WriteOptions,
+} from './options.js'
 import { type PatchSteps, stepsOf } from './patches.js'
 import type { Schemas } from './schemas.js'
 import { RowSteps } from './steps.js'
@@ -178,7 +180,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     options = optionsFrom(options, ENSURE, 'ensure')
     const content = { ...json(schema, 'schema'), query: { 'dry-run': options.dryRun ? 'true' : undefined } }
     const path = `${this.#path}/ensure`
-    const send = () => this.dispatcher.json<Schemas['TableEnsured']>(write('POST', path, options, content))
+    const send = () => this.dispatcher.json<Schemas['TableEnsured']>(writeForResult('POST', path, options, content))
     let result = await send()
     for (let round = 0; result.building.length > 0 && !options.dryRun; round++) {
       await sleep(backoff(round), options.signal)
@@ -192,7 +194,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   /** Creates the table, or replaces its definition. */
   async define(definition: Schemas['Definition'] = {}, options: WriteOptions = {}): Promise<Schemas['TableDefined']> {
     options = optionsFrom(options, WRITE, 'define')
-    return this.dispatcher.json(write('PUT', this.#path, options, json(definition, 'definition')))
+    return this.dispatcher.json(writeForResult('PUT', this.#path, options, json(definition, 'definition')))
   }
 
   /**
@@ -205,12 +207,13 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   ): Promise<Schemas['Table']> {
     options = optionsFrom(options, ADD_COLUMN, 'addColumn')
     const content = { ...json(column, 'column'), query: 'erase' in options && options.erase ? { erase: 'true' } : {} }
-    return this.dispatcher.json(write('PUT', `${this.#path}/columns/${segment(name, 'column.name')}`, options, content))
+    const path = `${this.#path}/columns/${segment(name, 'column.name')}`
+    return this.dispatcher.json(writeForResult('PUT', path, options, content))
   }
 
   async dropColumn(name: string, options: WriteOptions = {}): Promise<Schemas['Table']> {
     options = optionsFrom(options, WRITE, 'dropColumn')
-    return this.dispatcher.json(write('DELETE', `${this.#path}/columns/${segment(name, 'name')}`, options))
+    return this.dispatcher.json(writeForResult('DELETE', `${this.#path}/columns/${segment(name, 'name')}`, options))
   }
 
   /** Builds conditions and operations on a row, for `transact`. */
@@ -230,7 +233,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   async insert(value: T, options: Omit<PutOptions, 'ifRevision'> = {}): Promise<Schemas['Posted']> {
     options = optionsFrom(options, INSERT, 'insert')
     const content = { ...this.#json(value, 'value'), query: lifetimeOf(options) }
-    return this.dispatcher.json(write('POST', `${this.#path}/rows`, options, content))
+    return this.dispatcher.json(writeForResult('POST', `${this.#path}/rows`, options, content))
   }
 
   /**

@@ -43,6 +43,16 @@ for (const [other, status, headers, next] of [
   })
 }
 
+test('a call that needs its result raises the durability leader', async () => {
+  const { client, each } = scripted([ok(), ok(), ok(), ok()])
+  const [table, options] = [client.table('t'), { durability: 'leader' }]
+  await table.put('k', {}, options)
+  await table.insert({}, options)
+  await table.define({}, options)
+  await table.insert({}, { durability: 'all' })
+  assert.deepEqual(each('raft-durability'), ['leader', 'quorum', 'quorum', 'all'])
+})
+
 const commitTimeout = problem(504, 'commit-timeout', { outcome: 'unknown' })
 const proxyError = () => new Response('<h1>Bad Gateway</h1>', { status: 502 })
 const applied = problem(504, 'durability-timeout', { outcome: 'applied', retryable: true })
