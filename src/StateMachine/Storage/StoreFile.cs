@@ -38,7 +38,7 @@ internal sealed class StoreFile : IDisposable
             RandomAccess.Write(_handle, bytes, Length);
             Length += bytes.Length;
         }
-        catch (IOException failure)
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
             throw StorageFailure.FromFile(_folder, failure);
         }
@@ -57,7 +57,7 @@ internal sealed class StoreFile : IDisposable
 
             return buffer.IsEmpty;
         }
-        catch (IOException failure)
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
             throw StorageFailure.FromFile(_folder, failure);
         }
