@@ -6,11 +6,14 @@ using System.Text.Json;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// The user who began a call. None of its writes is sent as another user, who has other rights, and whose idempotency
-/// keys would not prevent a second application.
+/// The user who began a call. It keeps the call from continuing as the next user, who has other rights, and whose
+/// idempotency keys would not prevent a second application of a write.
 /// </summary>
 /// <remarks>Only a JWT identifies a user: a service rotates its token by taking one with another name.</remarks>
-/// <param name="period">The period in which the call began; null if its tokens come from a provider.</param>
+/// <param name="period">
+/// The time between two sign-outs in which the call began. Null with <see cref="RaftClusterOptions.TokenProvider"/>,
+/// which reports no sign-out, so that only the tokens show a change of user.
+/// </param>
 internal sealed class CallOwner(SignInPeriod? period)
 {
     internal static readonly HttpRequestOptionsKey<(CallOwner Owner, bool IsWrite)> Key = new(nameof(CallOwner));
@@ -30,10 +33,11 @@ internal sealed class CallOwner(SignInPeriod? period)
     {
         var sent = Interlocked.CompareExchange(ref _sent, token, null);
 
-        // A read that has not been sent yet has nothing of the previous user, so it may outlast its period.
+        // Any token is allowed until the period ends, and then only one of the user who signed out. A read also goes on
+        // if it has not been sent with another user's JWT, because then it has nothing of the previous user.
         var isAllowed = period is null
             ? MayFollow(sent, token)
-            : MayFollow(period.LastToken, token) || (!isWrite && MayFollow(sent, token));
+            : MayFollow(period.SignedOutToken, token) || (!isWrite && MayFollow(sent, token));
         if (isAllowed)
         {
             Volatile.Write(ref _sent, token);
@@ -72,6 +76,7 @@ internal sealed class CallOwner(SignInPeriod? period)
         return null;
     }
 
+    /// <summary>True unless <paramref name="earlier"/> is a JWT, and the token is not of the same user.</summary>
     private static bool MayFollow(string? earlier, string? token) =>
         earlier == token || UserOf(earlier) is not { } user || user == UserOf(token);
 }

@@ -6,13 +6,13 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class SignInPeriod
 {
-    private volatile string? _lastToken;
+    private volatile string? _signedOutToken;
     private WriteBatcher? _batcher;
 
     /// <summary>The JWT that was dropped; null until the period ends.</summary>
-    internal string? LastToken => _lastToken;
+    internal string? SignedOutToken => _signedOutToken;
 
-    internal void End(string lastToken) => _lastToken = lastToken;
+    internal void End(string token) => _signedOutToken = token;
 
     /// <summary>A batch has one token, so it must not mix the writes of two periods.</summary>
     internal WriteBatcher GetBatcher(RaftClusterOptions options, AttemptSender sender) =>

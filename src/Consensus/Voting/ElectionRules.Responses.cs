@@ -36,7 +36,8 @@ internal sealed partial class ElectionRules
 
         // In a hand-over, the leader has chosen this candidate, so it does not matter that the leader is alive. But a
         // candidate whose log is behind shows that the leader has abandoned the hand-over, and has gone on writing.
-        var isUpToDate = (request.LastTerm, request.LastIndex).CompareTo((view.LastTerm, view.LastIndex)) >= 0;
+        var logOrder = (request.LastTerm, request.LastIndex).CompareTo((view.LastTerm, view.LastIndex));
+        var isUpToDate = logOrder >= 0;
         var isThisOrNextTerm = request.Term - view.Term is 0 or 1;
         if (request.Kind == VoteKind.HandedOver && isUpToDate && isThisOrNextTerm)
         {
@@ -61,13 +62,15 @@ internal sealed partial class ElectionRules
             return VoteVerdict.Refuse;
         }
 
-        // Slow disks make an election outlast the slots, and a second candidate would split or void its votes. A
-        // majority that is not busy with it can still elect another, and a candidate whose votes are late
-        // admits a longer log, which can never vote for it. So a hung disk holds up nobody.
-        var isLonger = (request.LastTerm, request.LastIndex) != (view.LastTerm, view.LastIndex);
-        var isElecting =
-            _poll is { Kind: PollKind.Vote or PollKind.Confirmation } && !(isLonger && now > _poll.Deadline + timeout);
-        if (view.IsSavingVote || IsCleared(view, now) || isElecting)
+        // Refuse while this node takes part in an election: slow disks make one outlast the slots, and a second
+        // candidate would split or void its votes. A majority that takes no part can still elect that candidate.
+        var isAboutToCampaign = IsCleared(view, now);
+        var isCollectingVotes = _poll is { Kind: PollKind.Vote or PollKind.Confirmation };
+
+        // But if this node's votes are overdue, a voter's disk may hang. A candidate with a newer log will never vote
+        // for this node, so refusing it could leave the cluster without a leader.
+        var yieldsToNewerLog = logOrder > 0 && now > _poll?.Deadline + timeout;
+        if (view.IsSavingVote || isAboutToCampaign || (isCollectingVotes && !yieldsToNewerLog))
         {
             return VoteVerdict.Refuse;
         }

@@ -107,10 +107,13 @@ internal static partial class StartChecks
             ?? CheckRebuildOption(isAlone, options);
     }
 
-    /// <summary>The membership that has this node's current addresses; null if none is stored.</summary>
+    /// <summary>The membership that has this node's current addresses; null to use the folder's identity.</summary>
+    /// <remarks>
+    /// A new or rebuilding node replays old entries, so the newest membership in its log may be from before a move. A
+    /// rebuild has kept the last one on disk, whose entry the log may still lack.
+    /// </remarks>
     public static ClusterConfiguration? MembersOf(NodeStorage storage) =>
         storage.IsNew ? null
-        // A node that began with an empty directory or log may be replaying the addresses that it had before a move.
         : IsBeingRebuilt(storage) ? storage.Configurations.Last!.Configuration
         : storage.Newest.Configuration;
 
@@ -144,11 +147,12 @@ internal static partial class StartChecks
     {
         // A node that is being rebuilt, or began with an empty folder, replays old entries. Its members may be those of
         // a time when it was removed, before it was added again. If it really is removed, the others will report that.
-        // A crash after the catch-up can take the rows back to that time, but the log still has the addition.
-        var isCatchingUp =
-            IsBeingRebuilt(storage) || storage.IsNew || storage.Newest.Configuration.Find(options.Node) is not null;
+        var isReplaying = IsBeingRebuilt(storage) || storage.IsNew;
+
+        // A crash after the replay can take the committed members back to that time, but the log keeps the addition.
+        var isMemberInLog = storage.Newest.Configuration.Find(options.Node) is not null;
         var committed = storage.Committed;
-        if (isCatchingUp || committed.Configuration.Find(options.Node) is not null)
+        if (isReplaying || isMemberInLog || committed.Configuration.Find(options.Node) is not null)
         {
             return null;
         }
