@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Features.Backups;
