@@ -73,6 +73,12 @@ public static partial class ExpiryLeases
             : FirstTimedId + (expiry.SharedId % TimedIdCount);
         for (var id = firstCandidate; ; id++)
         {
+            // The leader may be ending a left-over lease. That spares a new one, which has another creation revision.
+            if (LeftOverLeases.Has(rows, id))
+            {
+                rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));
+            }
+
             if (!rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(id)).Exists)
             {
                 Create(rows, id, expiry);

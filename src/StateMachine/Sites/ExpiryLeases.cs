@@ -171,7 +171,6 @@ public static partial class ExpiryLeases
         }
     }
 
-    // The leader may be ending a left-over lease, so a row from another site must get a new one.
     internal static LeaseRecord? Find(Overlay rows, long id) =>
         id > 0 && !LeftOverLeases.Has(rows, id) && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is { } row
             ? LeaseRecord.Read(row.Value.Span)

@@ -30,6 +30,27 @@ public sealed class ClientLeaseModelTests
         Gen.Int.Seeded().Sample(seed => Run(sites, new Random(seed), replaces, staysOnLease), iter: 60, threads: 1);
     }
 
+    [Fact]
+    public void Proxy_that_a_drop_has_left_over_is_made_again_under_its_id()
+    {
+        using ModelSite one = new(0, "newest", () => ++_now),
+            two = new(1, "newest", () => ++_now);
+        Meet([one, two]);
+        var lease = new LeaseChoice(one.Grant(), 0);
+        one.Do(Put("a", lease));
+        two.Hear(one);
+        var (proxy, created) = (two.Leased("a")!.Value.Lease, two.Revision);
+        two.Do(new Operation.Put("local", Bytes("k"), Bytes("v"), null, new LeaseChoice(proxy, 0)));
+        two.Set("a", null);
+        two.Drop("local");
+        one.Do(Put("b", lease));
+
+        two.Hear(one);
+        two.Do(new Operation.EndLeases([proxy], Term: 1) { Created = [created] });
+
+        Assert.Equal(proxy, two.Leased("b")?.Lease);
+    }
+
     private static Operation.Put Put(string key, LeaseChoice lease) =>
         new("t", Bytes(key), Bytes("""{"a":1}"""), "application/json", lease);
 

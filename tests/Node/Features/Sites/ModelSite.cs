@@ -301,6 +301,17 @@ internal sealed class ModelSite : IDisposable
         }
     }
 
+    /// <summary>Drops a large table that is not shared.</summary>
+    public void Drop(string table)
+    {
+        var definition = Transaction.Of(new Operation.Delete(SystemTables.Tables, Bytes(table)));
+        ReadOnlyMemory<byte> drop = EntryCodec.EncodeTransaction(
+            new Clearing(definition, table, KeyRange.All, default)
+        );
+        _log.Add(EntryCodec.ComposeEntryForVersion(EntryFormats.OfLazyDrops, new(1, 2), _clock(), [drop]));
+        _store.Apply(_store.Applied.Index + 1, 1, _log[^1]);
+    }
+
     public void Do(params Operation[] operations)
     {
         var transaction = EntryCodec.EncodeTransactionWithFormat(
