@@ -13,10 +13,14 @@ namespace RaftCluster.Node.Api;
 /// the row's key. With an index on (city, age), the filters <c>city:eq:Oslo</c> and <c>age:gt:30</c> select the entries
 /// with the prefix Oslo whose next value is above 30.
 /// <para>
-/// A position is the key from which a scan continues, as on the next page. If every column has an <c>eq</c> filter, the
-/// entries are in the order of their rows' keys, and a position is a row's key, as without an index. Otherwise it is an
-/// entry's key.
+/// A position is the key from which a scan continues, as on the next page. There are three ways to scan:
 /// </para>
+/// <list type="bullet">
+/// <item>If every column has an <c>eq</c> filter, the entries are stored in the order of their rows' keys. A position
+/// is a row's key, as without an index. In a unique index, that is usually a lookup of one entry.</item>
+/// <item>Otherwise, if the query names no index, a few entries are sorted into that same order in memory.</item>
+/// <item>Otherwise the rows come in the order of the index, and a position is an entry's key.</item>
+/// </list>
 /// </remarks>
 internal sealed class IndexScan
 {
@@ -32,7 +36,7 @@ internal sealed class IndexScan
     // The encoded values of the leading columns that have an eq filter.
     private readonly byte[] _prefix = [];
 
-    // Whether all columns have one, so that the entries are in the order of their rows' keys.
+    // Whether the entries come in the order of their rows' keys, either as stored or from _sorted.
     private bool _isInKeyOrder = true;
 
     // All entries of the range, if they had to be sorted into that order.
@@ -41,7 +45,8 @@ internal sealed class IndexScan
     // Whether the prefix is the complete key of the only possible entry: the index is unique, and no value is null.
     private readonly bool _isOneEntry;
 
-    // Whether the revision was already old in the first view of the read.
+    // Whether the revision was already old when the read began. Reads of current rows must then not skip the stale
+    // entries that this one finds.
     private bool _isPast;
 
     private IndexScan(TableIndex index, RangeQuery query, RowFilter? filter)
@@ -151,7 +156,7 @@ internal sealed class IndexScan
         }
 
         scan = index is null
-            ? ChooseNarrow(view, revision, query, filter, indexes)
+            ? TryFewEntriesInKeyOrder(view, revision, query, filter, indexes)
             : new IndexScan(index, query, filter) { _isPast = revision < view.Position.Revision };
         return null;
 
@@ -160,12 +165,15 @@ internal sealed class IndexScan
 
     /// <summary>
     /// Reads the rows in a range of positions. For an entry that is stale, or whose row is outside the query's keys, it
-    /// returns a placeholder with an empty key. That lets the caller pause in a long run of such entries.
+    /// returns a placeholder with an empty key. That lets the caller pause in a long run of such entries, so the
+    /// lookup of one entry needs none.
     /// </summary>
     public IEnumerable<Row> Read(IRowReader view, KeyRange positions, long revision, bool descending)
     {
         var keys = _isInKeyOrder ? positions : _query.Range;
-        using var stale = _index.StaleAt > 0 ? new StaleRun(view, _index, revision, _isPast, descending) : null;
+
+        // Tells the store of long runs of stale entries, so that later scans jump over them.
+        using var staleRun = _index.StaleAt > 0 ? new StaleRun(view, _index, revision, _isPast, descending) : null;
         var entries = EntriesAt(view, positions, revision, descending);
         if (IsExact && !_isOneEntry && view is IPrefetchingReader reader)
         {
@@ -181,7 +189,7 @@ internal sealed class IndexScan
             var isInRange = keys.Contains(key.Span);
             var row = isInRange ? _index.RowOf(entry, view, _query.Table, revision) : null;
             var isCurrent = row is not null && (_index.StaleAt == 0 || _index.IsEntryOf(entry.Key.Span, row));
-            stale?.Observe(entry.Key, isStale: isInRange && !isCurrent);
+            staleRun?.Observe(entry.Key, isStale: isInRange && !isCurrent);
             if (isCurrent || !_isOneEntry)
             {
                 yield return isCurrent ? row! : entry with { Key = default };
@@ -202,7 +210,12 @@ internal sealed class IndexScan
         }
     }
 
-    private static IndexScan? ChooseNarrow(
+    /// <summary>
+    /// Loads the entries that an index's leading columns select, and sorts them, because a query that names no index
+    /// returns its rows in key order. A count of entries needs no order. It returns null if they are too many, or no
+    /// index fits.
+    /// </summary>
+    private static IndexScan? TryFewEntriesInKeyOrder(
         IRowReader view,
         long revision,
         RangeQuery query,

@@ -33,7 +33,8 @@ internal sealed class LeaseTimes
     private volatile FailedQuery? _lastFailure;
 
     /// <summary>
-    /// Returns, by lease id, a lower bound of the remaining milliseconds. Leases whose time is unknown are omitted.
+    /// Returns, by lease id, a lower bound of the milliseconds that remained when the request arrived. So only a cached
+    /// time, which is older than that, is reduced by its age. Leases whose time is unknown are omitted.
     /// </summary>
     /// <param name="revision">A revision by which all of them were created.</param>
     public async ValueTask<Dictionary<long, long>> GetAsync(

@@ -32,6 +32,7 @@ internal static partial class PostBatch
                 problem = Rejections.OfInput(fault);
             }
 
+            // Report the keys for the statistics of the busiest keys.
             foreach (var item in problem is null ? items : [])
             {
                 call.Touch(item.Input);
@@ -68,6 +69,7 @@ internal static partial class PostBatch
                 return;
             }
 
+            // A batch of shared rows may have to go to their home site, or wait for a first attempt at another site.
             await (
                 call.Api.SharedRows.TryBatchAtHome(call, items, request!.Body)
                 ?? BatchWrite.RunAsync(call, items, request.Body).AsTask()
@@ -95,9 +97,13 @@ internal static partial class PostBatch
         });
     }
 
-    /// <summary>Responds to a whole batch, given the leader's response to its remainder.</summary>
+    /// <summary>
+    /// Responds to a batch that a change of leader has interrupted. It merges the earlier decisions with the new
+    /// leader's response to the remainder: the items that were still undecided.
+    /// </summary>
     public static ValueTask WriteMergedResponseAsync(Call call, BatchRemainder remainder, int status, byte[] body)
     {
+        // The depth of the rows was checked when they were written, and must not fail the response now.
         using var response = JsonDocument.Parse(body, new JsonDocumentOptions { MaxDepth = int.MaxValue });
         var (revision, items, decisions) = remainder.ToResult(call);
         JsonElement[]? results = null;
@@ -108,6 +114,7 @@ internal static partial class PostBatch
         }
         else
         {
+            // The forwarder has copied the leader's status, but that error is only the remainder's, not the batch's.
             call.SetHeaders(StatusCodes.Status200OK, revision);
         }
 
@@ -129,7 +136,7 @@ internal static partial class PostBatch
                 // An error for the whole remainder holds for each of its items.
                 var text =
                     results?[sentAt].GetRawText() ?? $$"""{"status":{{status}},"problem":{{response.RootElement}} }""";
-                var isError = results?[sentAt].TryGetProperty("problem", out _) != false;
+                var isError = results is null || results[sentAt].TryGetProperty("problem", out _);
                 json.WriteRawValue(isError ? WithClientPaths(text, remainder.Open) : text, skipInputValidation: true);
             }
 

@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Features.Sites;
 /// One entry in the list of shared tables that a site includes in each page (response) to another site that pulls its
 /// changes. From it, the requesting site creates the table, or updates its own definition.
 /// </summary>
-/// <param name="Definition">Its stored definition.</param>
+/// <param name="Definition">The result of <see cref="TextOf"/>.</param>
+/// <param name="Revision">The revision at which the sending site stored that definition.</param>
 /// <param name="CopiedRequesterBase">
 /// Tells the requesting site whether replication of this table in the opposite direction has started. Each time a site
 /// starts to share a table, it draws an id for that, called the base. If A requests a page from B, this is the base of
@@ -35,7 +36,8 @@ internal sealed record AdvertisedTable(
     public string? Former { get; init; }
 
     /// <summary>
-    /// Returns the former columns as JSON; null for none. The rows that another site copies may have their values.
+    /// Returns the dropped or omitted columns as JSON; null for none. The rows that another site copies may still have
+    /// their values. <c>NullsUpTo</c> is left out, because it is a revision of this site.
     /// </summary>
     public static string? FormerTextOf(TableDefinition definition) =>
         definition.FormerColumns.IsEmpty
@@ -58,8 +60,8 @@ internal sealed record AdvertisedTable(
 
     /// <summary>
     /// Returns a definition as the text that is sent to other sites. Every page needs all definitions, so texts are
-    /// cached. Local fields are left out. <c>IsHeld</c> only blocks writes at this site while it catches up.
-    /// The others are needed only where columns are changed, and older releases would reject them.
+    /// cached. Older releases reject a definition with unknown members, so <see cref="Changes"/> and
+    /// <see cref="Former"/> are sent beside it. The other fields that are cleared here are each site's own state.
     /// </summary>
     public static string TextOf(TableDefinition definition) =>
         _texts.GetValue(

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// <list type="bullet">
 /// <item>A disk is one lifetime of the replica, with the random id <see cref="Origin"/>. A replica that may have lost
 /// rows continues as a new disk (<c>Renew</c>), so that other nodes no longer count on what the old one had.</item>
-/// <item>A run is one opening of the folder. Later runs have higher ids.</item>
+/// <item>A run is one opening of the folder. Later runs have higher ids, unless the clock was set back.</item>
 /// <item>A mark says how far the replica has written: its disk, its run, and a position in its log. Other nodes
 /// remember the mark, and send it back. <c>FolderGuard</c> then calls <see cref="IsBehindMark"/>.</item>
 /// </list>
