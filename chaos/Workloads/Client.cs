@@ -22,7 +22,7 @@ internal sealed class ClientWorld(IReadOnlyList<NodeProcess> nodes, Journal jour
     /// <summary>Whether the tables without a leader keep three replicas among the nodes.</summary>
     public bool IsPlaced { get; init; }
 
-    /// <summary>The tables without a leader.</summary>
+    /// <summary>The names of the run's leaderless tables.</summary>
     public IReadOnlyList<string> LeaderlessTables { get; init; } = Workload.Leaderless;
 
     /// <summary>For how long rare sweeps can leave a tombstone on only some replicas.</summary>

@@ -148,7 +148,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             }
         }
 
-        var stateVersion = access?.Store(rowsFolder, last.StateVersion) ?? last.StateVersion;
+        var stateVersion = access?.Store(last.StateVersion) ?? last.StateVersion;
         var identity = NewIdentity(protection);
         var start = RecordFork(rowsFolder, identity, new Fork(parent, position.Revision, access?.Known ?? []), access);
 

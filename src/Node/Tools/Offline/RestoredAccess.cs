@@ -128,7 +128,7 @@ internal sealed class RestoredAccess
 
     /// <summary>Applies the reductions to the restored rows, as one more entry.</summary>
     /// <returns>The state version that the rows need now.</returns>
-    public int Store(string folder, int stateVersion)
+    public int Store(int stateVersion)
     {
         // From this format on, the state machine itself records a revocation for the other sites.
         var recordsAtSite = stateVersion >= EntryFormats.OfHandovers;
@@ -152,7 +152,7 @@ internal sealed class RestoredAccess
             return stateVersion;
         }
 
-        using var rows = RowStore.Open(folder);
+        using var rows = RowStore.Open(_folder);
         RevisionRaise.Apply(rows, transactions);
         _hasAddedRevision = true;
         var isRecorded = format >= BackupHeader.FirstRecordedStateVersion;
