@@ -130,7 +130,10 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.DeleteRange.EarlierRows"/>.</summary>
     public const byte OfFinishedRanges = 10;
 
-    /// <summary>The oldest format in which a drop skips its rows' leases, which the leader ends afterwards.</summary>
+    /// <summary>
+    /// The oldest format in which a drop skips its rows' leases, which the leader ends afterwards, and in which the end
+    /// of a lease may leave its rows in place.
+    /// </summary>
     public const byte OfLazyDrops = 10;
 
     /// <summary>The oldest format whose readers heed a standby's failovers that a later one has replaced.</summary>

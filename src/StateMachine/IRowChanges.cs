@@ -119,6 +119,25 @@ internal interface IRowChanges
     /// <param name="staysListed">Whether they are still on their leases, which the store must then hide.</param>
     void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision, bool staysListed);
 
+    /// <summary>Whether <see cref="Hide"/> accepts a row.</summary>
+    bool CanHide(in RowMetadata row);
+
+    /// <summary>
+    /// Whether to hide these rows of a lease that ends. The answer differs between nodes, so no result may depend on it.
+    /// </summary>
+    /// <param name="otherLeases">How many the same revision hides already.</param>
+    bool IsWorthHiding(TableSize rowsOfLease, int otherLeases);
+
+    /// <summary>
+    /// Removes a row of a lease that ends, without reading or moving it. After all rows of the revision are written,
+    /// <see cref="RemoveAllOfLease"/> must follow.
+    /// </summary>
+    /// <param name="bytes">The length of its key and value.</param>
+    void Hide(in RowId row, long bytes, long revision);
+
+    /// <summary>Records that the rows which are still stored with a lease are gone, and takes them off its list.</summary>
+    void RemoveAllOfLease(long lease, long bytes, long revision);
+
     /// <summary>The oldest revision that can be read once this entry is written.</summary>
     long Floor { get; }
 

@@ -56,6 +56,9 @@ internal interface ITransactionRows
     /// <remarks>The rows are prefetched while they are enumerated, for a caller that looks up each.</remarks>
     IEnumerable<RowName> RowsOfLease(long lease);
 
+    /// <summary>Reports that all rows of a lease were deleted, because it ends.</summary>
+    void OnLeaseEmptied(long lease);
+
     /// <summary>
     /// Fails the transaction at the current operation. That operation's result and all of the transaction's changes are
     /// discarded.

@@ -43,6 +43,9 @@ internal sealed partial class EntryApplication
             overlay.Revision == position.Revision + 1,
             "rows and the change log must get the same revision"
         );
+        // A revision with a cleared range hides nothing else, so that a hidden row tells which change has removed it.
+        var mayHide = _entryFormat >= EntryFormats.OfLazyDrops && cleared is null && overlay.Cleared.IsEmpty;
+        var hiddenLeases = mayHide ? HiddenLeases.Choose(overlay, _rows) : [];
         var written = 0;
         foreach (var range in overlay.Cleared)
         {
@@ -63,6 +66,11 @@ internal sealed partial class EntryApplication
         }
 
         // 4. Update the lists of rows on each lease, and complete the revision.
+        foreach (var (lease, bytes) in hiddenLeases)
+        {
+            _rows.RemoveAllOfLease(lease, bytes, position.Revision + 1);
+        }
+
         foreach (var (lease, row, listed) in overlay.Lists.Changes)
         {
             _rows.SetListed(lease, row, listed);
@@ -136,6 +144,13 @@ internal sealed partial class EntryApplication
 
     private void Write(OverlayRow row, long revision)
     {
+        if (row.IsHidden)
+        {
+            _rows.Hide(row.Id, row.BytesBefore!.Value, revision);
+            _changes.AddDelete(row.Before, row.Id.Table, row.Id.Key);
+            return;
+        }
+
         _hasWrittenSharedRows |= row.Id.Table.AsSpan().SequenceEqual("$versions"u8);
 
         // Find also selects the row that _rows.Write and _rows.Remove act on.

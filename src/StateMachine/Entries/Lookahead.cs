@@ -26,7 +26,7 @@ internal static class Lookahead
     {
         if (
             remaining
-            is [{ Before.Lease: > 0, Metadata.Exists: false }, ..]
+            is [{ Before.Lease: > 0, Metadata.Exists: false, IsHidden: false }, ..]
                 and { Length: >= IRowChanges.ExpectedAtOnce }
         )
         {

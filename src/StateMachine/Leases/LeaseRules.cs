@@ -60,6 +60,7 @@ internal static class LeaseRules
             }
 
             deletedRows += RemoveRows(rows, id, locks, seenLocks);
+            rows.OnLeaseEmptied(id);
 
             // This does nothing for an implicit lease, which was already deleted with its last row.
             rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));

@@ -35,6 +35,9 @@ internal sealed class LeaseLists(IRowChanges rows)
         list[row] = listed;
     }
 
+    /// <summary>Withdraws the change of a row, so that the stored list keeps it.</summary>
+    public void Withdraw(long lease, in RowId row) => _lists[lease].Remove(row);
+
     /// <summary>Moves a row from one lease to another, and updates their counts. The lease 0 means none.</summary>
     public void Move(in RowId row, long from, long to)
     {

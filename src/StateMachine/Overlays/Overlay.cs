@@ -63,6 +63,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// </summary>
     public long TrimmedLease { get; set; }
 
+    /// <summary>The leases that have lost all their rows because they end; null for none.</summary>
+    public HashSet<long>? EmptiedLeases { get; private set; }
+
     /// <summary>
     /// The leases whose deadline may now be later than the one in the records of their shared rows; null for none.
     /// Those records are updated at the end of the transaction.
@@ -232,6 +235,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         if (row is null && FindUntouched(touched, key) is { Exists: true } metadata)
         {
             row = AddTouched(touched, key, metadata);
+            row.BytesBefore = metadata.Lease > 0 ? key.Length + rows.FoundValue.Length : null;
         }
 
         if (row is not { Metadata.Exists: true })
@@ -301,6 +305,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             yield return new RowName(Names.Of(listed[at].Table), listed[at].Key);
         }
     }
+
+    public void OnLeaseEmptied(long lease) => (EmptiedLeases ??= []).Add(lease);
 
     /// <summary>
     /// Drops history: raises the floor (the oldest readable revision), at most to the revision before this transaction.

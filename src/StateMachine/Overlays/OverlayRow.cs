@@ -10,6 +10,12 @@ internal sealed class OverlayRow(RowId id, in RowMetadata before)
 
     public RowMetadata Before { get; } = before;
 
+    /// <summary>The length of its key and stored value, if it was on a lease and was first touched by a delete.</summary>
+    public int? BytesBefore { get; set; }
+
+    /// <summary>Whether the store will only hide the removed row, and move it to the history later.</summary>
+    public bool IsHidden { get; set; }
+
     /// <summary>The row's current metadata; none if the row was removed.</summary>
     public RowMetadata Metadata { get; set; } = before;
 

@@ -5,8 +5,9 @@ namespace RaftCluster.StateMachine.Storage;
 /// from readers, until <see cref="Settlement"/> has moved them to the history. It is stored in
 /// <see cref="Family.Meta"/>:
 /// <code>
-/// key    = "cleared:", revision:u64 (big-endian), in format 2 also number:u8 (format 3 has none)
-/// record = format:u8 (1, 2 or 3), from, to, next, each length:u16 and a row's key with its table, bytes:i64
+/// key    = "cleared:", revision:u64 (big-endian), number:u8 unless that is 0
+/// record = format:u8 (1 to 4), from, to, next, each length:u16 and a row's key with its table, bytes:i64,
+///          in format 4 also lease:i64
 /// </code>
 /// </summary>
 /// <param name="Revision">The revision that removed them.</param>
@@ -24,23 +25,35 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
     // An older release would end a lease with the new rows that have the keys of its hidden ones.
     private const byte FormatOfListed = 3;
 
+    private const byte FormatOfLease = 4;
+
     /// <summary>
     /// Whether each row stays in the <see cref="LeaseIndex"/> until it is moved, and is hidden there too. Such a range
     /// is the only one of its revision.
     /// </summary>
     public bool StaysListed { get; init; }
 
+    /// <summary>
+    /// If set, the range has only the rows of this lease, which has ended. They stay in the <see cref="LeaseIndex"/>
+    /// too, and the change log lists each of them, as if they had been deleted one by one.
+    /// </summary>
+    public long Lease { get; private init; }
+
     /// <summary>How many ranges the same revision has cleared before this one.</summary>
     public byte Number { get; init; }
 
     public byte[] Key => Number == 0 ? MetaRecords.ClearedKey(Revision) : [.. MetaRecords.ClearedKey(Revision), Number];
+
+    public static ClearedRange OfLease(long lease, long revision, long bytes) =>
+        new(revision, From: [], To: [byte.MaxValue], Next: [], bytes) { Lease = lease };
 
     public byte[] Write()
     {
         var writer = new ByteWriter();
         Invariant.Holds(!StaysListed || Number == 0, "a drop must clear only one range");
         writer.U8(
-            StaysListed ? FormatOfListed
+            Lease > 0 ? FormatOfLease
+            : StaysListed ? FormatOfListed
             : Number == 0 ? Format
             : FormatWithNumber
         );
@@ -50,6 +63,11 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
         }
 
         writer.I64(Bytes);
+        if (Lease > 0)
+        {
+            writer.I64(Lease);
+        }
+
         return writer.End();
     }
 
@@ -58,24 +76,30 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
         var reader = new SpanReader(record, "cleared range");
         var format = reader.U8("format");
         reader.Require(
-            format is Format or FormatWithNumber or FormatOfListed,
+            format is >= Format and <= FormatOfLease,
             "format is unknown: a newer version wrote it, or it is corrupt"
         );
         var from = reader.Key("from").ToArray();
         var to = reader.Key("to").ToArray();
         var next = reader.Key("next").ToArray();
         var bytes = reader.I64("bytes");
+        var lease = format == FormatOfLease ? reader.I64("lease") : 0;
         reader.Require(reader.AtEnd, "unexpected trailing bytes");
         return new ClearedRange(MetaRecords.RevisionOfCleared(key), from, to, next, bytes)
         {
-            Number = format == FormatWithNumber ? key[^1] : default,
+            Number = key.Length > MetaRecords.ClearedPrefix.Length + sizeof(long) ? key[^1] : default,
+            Lease = lease,
             StaysListed = format == FormatOfListed,
         };
     }
 
     /// <summary>Whether this clearing removed the version of a row that was written at a revision.</summary>
-    public bool Contains(ReadOnlySpan<byte> rowKey, long written) =>
-        written < Revision && rowKey.SequenceCompareTo(From) >= 0 && rowKey.SequenceCompareTo(To) < 0;
+    /// <param name="lease">The lease of that version.</param>
+    public bool Contains(ReadOnlySpan<byte> rowKey, long written, long lease) =>
+        written < Revision
+        && (Lease == 0 || Lease == lease)
+        && rowKey.SequenceCompareTo(From) >= 0
+        && rowKey.SequenceCompareTo(To) < 0;
 }
 
 /// <summary>An immutable list of the cleared ranges whose rows are still in place, in revision order.</summary>
@@ -118,9 +142,13 @@ internal sealed class ClearedRanges
     /// current one.
     /// </summary>
     /// <param name="rowKey">The row's key, with its table.</param>
-    /// <param name="written">The revision that wrote the version.</param>
+    /// <param name="record">The version's <see cref="RowRecord"/>.</param>
     /// <param name="at">As of this revision.</param>
-    public long RevisionOf(ReadOnlySpan<byte> rowKey, long written, long at = long.MaxValue)
+    public long RevisionOf(ReadOnlySpan<byte> rowKey, ReadOnlySpan<byte> record, long at = long.MaxValue) =>
+        Any ? RevisionOf(rowKey, RowRecord.RevisionOf(record), RowRecord.LeaseOf(record), at) : 0;
+
+    /// <summary>The same for the version that a revision has written, on a lease or on none.</summary>
+    public long RevisionOf(ReadOnlySpan<byte> rowKey, long written, long lease, long at = long.MaxValue)
     {
         foreach (var range in _ranges)
         {
@@ -129,7 +157,7 @@ internal sealed class ClearedRanges
                 break;
             }
 
-            if (range.Contains(rowKey, written))
+            if (range.Contains(rowKey, written, lease))
             {
                 return range.Revision;
             }
@@ -138,7 +166,7 @@ internal sealed class ClearedRanges
         return 0;
     }
 
-    /// <summary>Whether the <see cref="LeaseIndex"/> may have hidden rows of a table.</summary>
+    /// <summary>Whether the <see cref="LeaseIndex"/> may have hidden rows of a dropped table.</summary>
     public bool StayListedIn(ReadOnlySpan<byte> table)
     {
         foreach (var range in _ranges)
@@ -152,11 +180,26 @@ internal sealed class ClearedRanges
         return false;
     }
 
-    /// <summary>Whether a row that the <see cref="LeaseIndex"/> has stored is hidden.</summary>
-    /// <param name="view">The view that has these ranges; null for the newest state.</param>
-    public bool HidesListed(ReadOnlySpan<byte> rowKey, Database database, ReadView? view = null)
+    /// <summary>Whether a hidden row of a lease would still be in the <see cref="LeaseIndex"/>.</summary>
+    public bool StayListed(long lease, ReadOnlySpan<byte> rowKey)
     {
-        if (!StayListedIn(RowKey.TableOf(rowKey)))
+        foreach (var range in _ranges)
+        {
+            if (range.Lease == lease)
+            {
+                return true;
+            }
+        }
+
+        return StayListedIn(RowKey.TableOf(rowKey));
+    }
+
+    /// <summary>Whether the row of a key that the <see cref="LeaseIndex"/> has stored is hidden.</summary>
+    /// <param name="view">The view that has these ranges; null for the newest state.</param>
+    public bool HidesListed(ReadOnlySpan<byte> key, Database database, ReadView? view = null)
+    {
+        var rowKey = LeaseIndex.RowKeyOf(key);
+        if (!StayListed(LeaseIndex.LeaseOf(key), rowKey))
         {
             return false;
         }
@@ -164,22 +207,23 @@ internal sealed class ClearedRanges
         using var row = view is null
             ? database.Get(Family.Rows, rowKey)
             : database.Get(Family.Rows, rowKey, view.ReadOptions);
-        return row.Found && RevisionOf(rowKey, RowRecord.RevisionOf(row.Bytes)) > 0;
+        return row.Found && RevisionOf(rowKey, row.Bytes) > 0;
     }
 
     /// <summary>Whether one of the ranges was cleared by this revision.</summary>
     public bool Contains(long revision) => Array.Exists(_ranges, range => range.Revision == revision);
 
+    /// <summary>Whether hidden rows may be stored between these row keys.</summary>
+    public bool MayHideIn(byte[] from, byte[] to) => Any && Overlap(_ranges, from, to);
+
     public byte CountOf(long revision) => checked((byte)_ranges.Count(range => range.Revision == revision));
 
     /// <summary>Whether a range that was cleared after a revision overlaps these row keys.</summary>
-    public bool OverlapsAfter(long revision, byte[] from, byte[] to) =>
-        Array.Exists(
-            _ranges,
-            range => range.Revision > revision && new KeyRange(from, to).Overlaps(new(range.From, range.To))
-        );
+    public bool OverlapsAfter(long revision, byte[] from, byte[] to) => Overlap(After(revision), from, to);
 
-    public ClearedRange[] After(long revision) => Any ? Array.FindAll(_ranges, range => range.Revision > revision) : [];
+    /// <summary>The ranges that were cleared after a revision with all their rows, so not those of leases.</summary>
+    public ClearedRange[] After(long revision) =>
+        Any ? Array.FindAll(_ranges, range => range.Revision > revision && range.Lease == 0) : [];
 
     public ClearedRanges With(ClearedRange range) => new([.. _ranges, range]);
 
@@ -198,4 +242,7 @@ internal sealed class ClearedRanges
 
         return new(_ranges[1..]);
     }
+
+    private static bool Overlap(ClearedRange[] ranges, byte[] from, byte[] to) =>
+        Array.Exists(ranges, range => new KeyRange(from, to).Overlaps(new(range.From, range.To)));
 }

@@ -81,7 +81,7 @@ internal sealed class ClearedRows : IDisposable
     // and the result say whether the cursor is on a row.
     private bool SkipOtherRows(bool isValid)
     {
-        while (isValid && _view.Cleared.RevisionOf(_inPlace!.Key, RowRecord.RevisionOf(_inPlace.Value)) != _revision)
+        while (isValid && _view.Cleared.RevisionOf(_inPlace!.Key, _inPlace.Value) != _revision)
         {
             isValid = _inPlace.Next();
         }

@@ -149,10 +149,7 @@ internal sealed class CountIndex
             }
 
             // A row of a cleared range may still be stored. RevisionOf is 0 if no clear has removed it.
-            if (
-                IsIndexed(RowKey.TableOf(rows.Key))
-                && view.Cleared.RevisionOf(rows.Key, RowRecord.RevisionOf(rows.Value)) == 0
-            )
+            if (IsIndexed(RowKey.TableOf(rows.Key)) && view.Cleared.RevisionOf(rows.Key, rows.Value) == 0)
             {
                 writer.Add(rows.Key, delta: 1);
             }

@@ -171,7 +171,7 @@ internal sealed class CountQuery
     {
         foreach (var clear in _clears)
         {
-            if (clear.Contains(rowKey, BinaryPrimitives.ReadInt64BigEndian(log.Key)))
+            if (clear.Contains(rowKey, BinaryPrimitives.ReadInt64BigEndian(log.Key), lease: 0))
             {
                 return true;
             }

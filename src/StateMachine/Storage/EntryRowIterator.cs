@@ -130,7 +130,7 @@ internal sealed class EntryRowIterator : IRowIterator
             _pending.TryGet(rowKey, out _pendingRow),
             "a row that is listed as pending must be among the pending writes"
         );
-        return _pendingRow.Metadata.Exists && _cleared.RevisionOf(rowKey, _pendingRow.Metadata.Revision) == 0;
+        return _pendingRow.Metadata.Exists && _cleared.RevisionOf(rowKey, _pendingRow.Record.Span) == 0;
     }
 
     /// <summary>Advances the source that supplied the current row.</summary>

@@ -10,7 +10,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// <code>
 /// key = lease:u64 (big-endian), row key (see <see cref="RowKey"/>); value = nothing
 /// </code>
-/// The rows of a dropped table stay until they are settled, but no list or count includes them. For one thread.
+/// The rows of a dropped table or of a large lease that has ended stay until they are settled, but no list or count
+/// includes them. For one thread.
 /// </summary>
 /// <remarks>
 /// A scan of a list steps over the tombstones of all rows that the lease has had. So a scan leaves the lease's count in
@@ -86,6 +87,8 @@ internal sealed class LeaseIndex
 
     public static void WritePrefix(Span<byte> target, long lease) =>
         BinaryPrimitives.WriteInt64BigEndian(target, lease);
+
+    public static long LeaseOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key);
 
     public static ReadOnlySpan<byte> RowKeyOf(ReadOnlySpan<byte> key) => key[LeaseLength..];
 
@@ -243,7 +246,8 @@ internal sealed class LeaseIndex
                 }
 
                 var lease = LeaseOf(cursor.Key);
-                var key = IsIn(table, range, cursor.Key) ? cursor.Key.ToArray() : null;
+                var isWanted = IsIn(table, range, cursor.Key) && !Cleared.HidesListed(cursor.Key, _database);
+                var key = isWanted ? cursor.Key.ToArray() : null;
                 isValid = cursor.Next();
                 if (key is not null && !_pending.ContainsKey(key))
                 {
@@ -329,7 +333,7 @@ internal sealed class LeaseIndex
             var pending = _pending.GetAlternateLookup<ReadOnlySpan<byte>>();
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
-                if (Cleared.HidesListed(RowKeyOf(cursor.Key), _database))
+                if (Cleared.HidesListed(cursor.Key, _database))
                 {
                     _hiddenSeen++;
                 }
@@ -387,8 +391,6 @@ internal sealed class LeaseIndex
 
         Clear();
     }
-
-    private static long LeaseOf(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key);
 
     private static bool IsIn(ReadOnlySpan<byte> table, KeyRange range, ReadOnlySpan<byte> key)
     {

@@ -67,4 +67,8 @@ internal sealed class PendingRows
 /// <summary>The state of a row within an entry.</summary>
 /// <param name="Metadata">Its metadata; none if it was removed.</param>
 /// <param name="Record">Its record; empty when it was removed.</param>
-internal readonly record struct PendingRow(RowMetadata Metadata, ReadOnlyMemory<byte> Record);
+internal readonly record struct PendingRow(RowMetadata Metadata, ReadOnlyMemory<byte> Record)
+{
+    /// <summary>Whether the row was removed, but left in place. A lookup must settle it before it is written again.</summary>
+    public bool IsHidden { get; init; }
+}

@@ -56,7 +56,9 @@ internal sealed class RangeIterator : IDisposable
     {
         _view = view;
         _cleared = view.Cleared;
-        _maySkip = CountIndex.IsIndexed(RowKey.TableOf(from));
+        // The count index may have forgotten a hidden row, whose last version and removal the history lacks. So a jump
+        // over it would lose that version, or show an older one.
+        _maySkip = CountIndex.IsIndexed(RowKey.TableOf(from)) && !_cleared.MayHideIn(from, to);
         _revision = revision;
         _descending = descending;
 
@@ -153,7 +155,7 @@ internal sealed class RangeIterator : IDisposable
     /// <summary>
     /// Whether the current row had been cleared by the revision, but has not yet moved to the history.
     /// </summary>
-    private bool IsCleared() => _cleared.RevisionOf(CurrentKey, RowRecord.RevisionOf(CurrentRecord), _revision) > 0;
+    private bool IsCleared() => _cleared.RevisionOf(CurrentKey, CurrentRecord, _revision) > 0;
 
     /// <summary>
     /// Skips rows that were created after the revision, and looks up the earlier version of a row that was only

@@ -9,6 +9,9 @@ namespace RaftCluster.StateMachine.Storage;
 /// </content>
 internal sealed partial class RowChanges
 {
+    /// <summary>Each read checks each cleared range, so leases that end faster than they settle stop adding more.</summary>
+    private const int MaxRangesForLeases = 32;
+
     /// <summary>The cleared ranges whose rows have not yet moved to the history, including this entry's.</summary>
     public ClearedRanges Cleared
     {
@@ -49,7 +52,7 @@ internal sealed partial class RowChanges
     public long? CountFromIndex(string table, KeyRange range)
     {
         // The index does not know a range that this entry has cleared.
-        if (Cleared != _stored.Cleared)
+        if (Cleared.After(_stored.Revision) is not [])
         {
             return null;
         }
@@ -89,16 +92,8 @@ internal sealed partial class RowChanges
     public void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision, bool staysListed)
     {
         var (from, to) = RowKey.Range(table, range);
-        var removed = new ClearedRange(revision, from, to, Next: from, size.Bytes)
-        {
-            Number = Cleared.CountOf(revision),
-            StaysListed = staysListed,
-        };
         OnTableChanged(table, new TableSize(-size.Rows, -size.Bytes), revision);
-        batch.Put(Family.Meta, removed.Key, removed.Write());
-        // Older versions would show the hidden rows, so they must not open this store any more.
-        UseNewestFormat();
-        Cleared = Cleared.With(removed);
+        Add(new ClearedRange(revision, from, to, Next: from, size.Bytes) { StaysListed = staysListed });
         if (staysListed)
         {
             _isCacheAheadOfStore = true;
@@ -110,11 +105,33 @@ internal sealed partial class RowChanges
         _cache.Clear();
     }
 
+    // A row that this entry has written is not in the store yet, so a later lookup would not find it to settle it.
+    public bool CanHide(in RowMetadata row) => row.Revision <= _stored.Revision;
+
+    public bool IsWorthHiding(TableSize rowsOfLease, int otherLeases) =>
+        Cleared.Count + otherLeases < MaxRangesForLeases
+        && (rowsOfLease.Rows >= database.Options.MinHiddenRows || rowsOfLease.Bytes >= database.Options.MinHiddenBytes);
+
+    public void Hide(in RowId row, long bytes, long revision) =>
+        OnRemoved(_found.MoveTo(row.Table, row.Key), bytes, revision, isHidden: true);
+
+    public void RemoveAllOfLease(long lease, long bytes, long revision) =>
+        Add(ClearedRange.OfLease(lease, revision, bytes));
+
     /// <summary>Called between entries, after some cleared rows have moved to the history.</summary>
     public void OnSettled(ClearedRanges remaining)
     {
         _stored = _stored with { Cleared = remaining };
         Cleared = remaining;
+    }
+
+    private void Add(ClearedRange range)
+    {
+        range = range with { Number = Cleared.CountOf(range.Revision) };
+        batch.Put(Family.Meta, range.Key, range.Write());
+        // Older versions would show the hidden rows, so they must not open this store any more.
+        UseNewestFormat();
+        Cleared = Cleared.With(range);
     }
 
     /// <summary>How this entry's changes of single rows have changed the size of a range.</summary>
@@ -147,7 +164,7 @@ internal sealed partial class RowChanges
     private void SettleIfCleared()
     {
         // The revision that cleared the row; 0 if none did.
-        var clearedAt = _found.Metadata.Exists ? Cleared.RevisionOf(_found.Key, _found.Metadata.Revision) : 0;
+        var clearedAt = _found.Metadata.Exists ? Cleared.RevisionOf(_found.Key, _found.Record) : 0;
         if (clearedAt <= 0)
         {
             return;
@@ -156,7 +173,7 @@ internal sealed partial class RowChanges
         PutTombstone(_found.Key, clearedAt);
         Supersede(_found.Key, _found.Metadata, _found.Record);
         batch.Delete(Family.Rows, _found.Key);
-        if (_found.Metadata.Lease > 0 && Cleared.StayListedIn(RowKey.TableOf(_found.Key)))
+        if (_found.Metadata.Lease > 0 && Cleared.StayListed(_found.Metadata.Lease, _found.Key))
         {
             _leases.RemoveHidden(LeaseIndex.KeyOf(_found.Metadata.Lease, _found.Key));
         }

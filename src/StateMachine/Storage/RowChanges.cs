@@ -162,7 +162,7 @@ internal sealed partial class RowChanges(
     {
         _fetched.Complete();
         _isFoundNew = false;
-        if (_pending.TryGet(rowKey, out var pending))
+        if (_pending.TryGet(rowKey, out var pending) && !pending.IsHidden)
         {
             _found.SelectCopied(pending.Metadata, pending.Record);
         }
@@ -384,7 +384,6 @@ internal sealed partial class RowChanges(
     {
         Invariant.Holds(metadata.Exists, "a row must exist to be removed");
         var size = TableSizes.Of(rowKey, record);
-        OnTableChanged(RowKey.TableOf(rowKey), new TableSize(-size.Rows, -size.Bytes), revision);
 
         // The history gets two records in the row's group: a tombstone at this revision, and the removed version. They
         // sort in this order, and RocksDB needs no search for a key that follows the last one.
@@ -393,10 +392,16 @@ internal sealed partial class RowChanges(
         batch.Delete(Family.Rows, rowKey);
         database.Unflushed.Add(rowKey);
         database.CreditOf(Family.Rows).OnDeleted(rowKey, record.Length);
+        OnRemoved(rowKey, size.Bytes, revision, isHidden: false);
+    }
+
+    private void OnRemoved(ReadOnlySpan<byte> rowKey, long bytes, long revision, bool isHidden)
+    {
+        OnTableChanged(RowKey.TableOf(rowKey), new TableSize(Rows: -1, -bytes), revision);
         database.Gaps.OnRemoved(rowKey, revision);
         _leases.OnRowRemoved(rowKey);
         // An empty pending row hides the stored one from the entry's later transactions.
-        AddPending(rowKey, default);
+        AddPending(rowKey, new PendingRow { IsHidden = isHidden });
         _isCacheAheadOfStore = true;
         _cache.Remove(rowKey);
     }

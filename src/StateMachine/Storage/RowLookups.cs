@@ -18,7 +18,7 @@ internal sealed class RowLookups(ReadView view, List<byte[]> keys, bool descendi
     public long WastedSteps { get; private set; }
 
     // Whether a range delete has removed the found row, which stays stored until that is settled.
-    private bool IsCleared => view.Cleared.RevisionOf(StoredKey, written: RowRecord.RevisionOf(StoredRecord)) != 0;
+    private bool IsCleared => view.Cleared.RevisionOf(StoredKey, StoredRecord) != 0;
 
     public bool Next()
     {

@@ -174,7 +174,11 @@ internal sealed partial class RowReader
         for (var isValid = cursor.First(); isValid && sum <= max; isValid = cursor.Next())
         {
             var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
-            if (RowKey.TableOf(rowKey).SequenceEqual(name) && range.Contains(RowKey.KeyOf(rowKey)))
+            if (
+                RowKey.TableOf(rowKey).SequenceEqual(name)
+                && range.Contains(RowKey.KeyOf(rowKey))
+                && !view.Cleared.HidesListed(cursor.Key, view.Database, view)
+            )
             {
                 sum += RemovalMemory.OfLeasedRow(RowKey.KeyOf(rowKey).Length);
             }

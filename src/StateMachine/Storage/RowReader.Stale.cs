@@ -16,8 +16,8 @@ internal sealed partial class RowReader
         }
 
         var rowKey = RowKeyOf(table, key, stackalloc byte[RowKey.UsualLength]);
-        return Scans.Logged.Ranges.RevisionOf(rowKey, since) > 0
-            || view.Cleared.RevisionOf(rowKey, since, clearedAt) > 0;
+        return Scans.Logged.Ranges.RevisionOf(rowKey, since, lease: 0) > 0
+            || view.Cleared.RevisionOf(rowKey, since, lease: 0, clearedAt) > 0;
     }
 
     public void MarkStale(string table, KeyRange entries, long count, long revision, bool isPast)

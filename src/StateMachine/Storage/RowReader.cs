@@ -81,7 +81,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
                 if (record.Metadata.Revision <= revision)
                 {
                     // A large range delete only marks its range as cleared, and leaves the rows stored for a while.
-                    var wasCleared = view.Cleared.RevisionOf(rowKey, record.Metadata.Revision, revision) > 0;
+                    var wasCleared = view.Cleared.RevisionOf(rowKey, stored.Bytes, revision) > 0;
                     return wasCleared ? null : record.ToRow(key);
                 }
             }
@@ -239,7 +239,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
             {
                 AddBytesRead(cursor.Key.Length);
                 var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
-                if (!view.Cleared.HidesListed(rowKey, view.Database, view))
+                if (!view.Cleared.HidesListed(cursor.Key, view.Database, view))
                 {
                     yield return new RowName(Names.Of(RowKey.TableOf(rowKey)), RowKey.KeyOf(rowKey).ToArray());
                 }

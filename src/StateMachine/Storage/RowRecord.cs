@@ -111,6 +111,10 @@ internal readonly ref struct RowRecord
         return BinaryPrimitives.ReadInt64LittleEndian(record[2..]);
     }
 
+    /// <summary>Reads only the lease of a record whose revision was read; 0 for none.</summary>
+    public static long LeaseOf(ReadOnlySpan<byte> record) =>
+        record[1] == OnLease ? BinaryPrimitives.ReadInt64LittleEndian(record[TombstoneLength..]) : 0;
+
     /// <summary>Copies the record into a <see cref="Row"/>, with key and value in one array.</summary>
     public Row ToRow(ReadOnlySpan<byte> key)
     {

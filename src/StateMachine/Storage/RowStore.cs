@@ -303,7 +303,7 @@ public sealed partial class RowStore : IStateMachine
     public StoreStatistics Statistics =>
         OnDatabase(static database => database.GetStatistics()) with
         {
-            UnsettledRanges = _instance.Cleared.Count,
+            UnsettledRanges = _instance.Cleared.After(revision: 0).Length,
         };
 
     /// <inheritdoc/>

@@ -53,6 +53,12 @@ public sealed record RowStoreOptions
     /// </summary>
     internal int StepsBeforeSkip { get; init; } = 128;
 
+    /// <summary>The end of a lease with this many rows leaves them in place, hidden, until they are settled.</summary>
+    internal long MinHiddenRows { get; init; } = 2048;
+
+    /// <summary>So does the end of a lease whose rows have this many bytes.</summary>
+    internal long MinHiddenBytes { get; init; } = 4 * Mebibyte;
+
     /// <summary>The budget of the <see cref="TombstoneCleanup"/>: what it may write, on average.</summary>
     internal long CleanupBytesPerSecond { get; init; } = 8 * Mebibyte;
 

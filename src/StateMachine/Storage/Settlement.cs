@@ -27,57 +27,31 @@ internal sealed class Settlement(Database database)
     public ClearedRanges Step(ClearedRanges ranges, bool withVersions, long max, out SettledRows work)
     {
         var range = ranges.Oldest!;
-        Span<byte> tombstone = stackalloc byte[RowRecord.TombstoneLength];
-        RowRecord.WriteTombstone(tombstone, range.Revision);
         using var batch = new WriteBatch();
-        // Read the newest state (no snapshot), from where the previous step ended.
-        using var cursor = new Cursor(database, Family.Rows, snapshot: 0, range.Next, range.To, fillsCache: false);
-        var bytes = 0L;
+        using var cursor = OpenRest(range);
         var rows = 0;
         var isValid = cursor.First();
-        for (; isValid && rows < Math.Min(max, MaxRows) && bytes < MaxBytes; isValid = cursor.Next(), rows++)
+        for (
+            ;
+            isValid && rows < Math.Min(max, MaxRows) && batch.Bytes.Length < MaxBytes;
+            isValid = cursor.Next(), rows++
+        )
         {
-            var written = RowRecord.RevisionOf(cursor.Value);
-            if (!range.Contains(cursor.Key, written))
+            var rowKey = RowKeyAt(cursor, range);
+            using var listed = range.Lease > 0 ? database.Get(Family.Rows, rowKey) : default;
+            var record =
+                range.Lease == 0 ? cursor.Value
+                : listed.Found ? listed.Bytes
+                : [];
+            // A row that was written again after the range was cleared stays.
+            if (!record.IsEmpty && range.Contains(rowKey, RowRecord.RevisionOf(record), RowRecord.LeaseOf(record)))
             {
-                continue; // The row was written again after the range was cleared, so it stays.
+                Move(batch, range, rowKey, record, withVersions);
             }
-
-            // A history key is the row's encoded key, its group, followed by a revision. WriteRevision completes it in
-            // the buffer, and returns its length.
-            var groupLength = HistoryKey.WriteGroup(ref _historyKey, cursor.Key);
-
-            // The tombstone sorts first, and RocksDB needs no search for a key that follows the last one.
-            database.Put(
-                batch,
-                Family.History,
-                _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, groupLength, range.Revision)),
-                tombstone
-            );
-            if (withVersions)
-            {
-                database.Put(
-                    batch,
-                    Family.History,
-                    _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, groupLength, written)),
-                    cursor.Value
-                );
-                bytes += cursor.Value.Length;
-            }
-
-            if (range.StaysListed && RowRecord.Read(cursor.Value).Metadata.Lease is > 0 and var lease)
-            {
-                database.Delete(batch, Family.LeaseRows, LeaseIndex.KeyOf(lease, cursor.Key));
-            }
-
-            database.Delete(batch, Family.Rows, cursor.Key);
-            database.Unflushed.Add(cursor.Key);
-            database.CreditOf(Family.Rows).OnCleared(cursor.Key, cursor.Value.Length);
-            bytes += cursor.Key.Length;
         }
 
         // The range's progress is stored in the same batch, so a crash neither skips nor repeats a row.
-        var remaining = isValid ? range with { Next = cursor.Key.ToArray() } : null;
+        var remaining = isValid ? range with { Next = RowKeyAt(cursor, range).ToArray() } : null;
         if (remaining is null)
         {
             database.Delete(batch, Family.Meta, range.Key);
@@ -90,6 +64,66 @@ internal sealed class Settlement(Database database)
         work = new SettledRows(rows, batch.Bytes.Length);
         database.Write(batch);
         return ranges.WithOldest(remaining);
+    }
+
+    private static ReadOnlySpan<byte> RowKeyAt(Cursor cursor, ClearedRange range) =>
+        range.Lease > 0 ? LeaseIndex.RowKeyOf(cursor.Key) : cursor.Key;
+
+    /// <summary>
+    /// Opens the newest state (no snapshot) where the previous step ended. The rows of a lease may lie far apart, so its
+    /// list names them.
+    /// </summary>
+    private Cursor OpenRest(ClearedRange range) =>
+        range.Lease > 0
+            ? new(
+                database,
+                Family.LeaseRows,
+                snapshot: 0,
+                LeaseIndex.KeyOf(range.Lease, range.Next),
+                LeaseIndex.KeyOf(range.Lease, range.To),
+                fillsCache: false
+            )
+            : new(database, Family.Rows, snapshot: 0, range.Next, range.To, fillsCache: false);
+
+    private void Move(
+        WriteBatch batch,
+        ClearedRange range,
+        ReadOnlySpan<byte> rowKey,
+        ReadOnlySpan<byte> record,
+        bool withVersion
+    )
+    {
+        // A history key is the row's encoded key, its group, followed by a revision. WriteRevision completes it in the
+        // buffer, and returns its length.
+        var groupLength = HistoryKey.WriteGroup(ref _historyKey, rowKey);
+
+        // The tombstone sorts first, and RocksDB needs no search for a key that follows the last one.
+        Span<byte> tombstone = stackalloc byte[RowRecord.TombstoneLength];
+        RowRecord.WriteTombstone(tombstone, range.Revision);
+        var length = HistoryKey.WriteRevision(_historyKey, groupLength, range.Revision);
+        database.Put(batch, Family.History, _historyKey.AsSpan(0, length), tombstone);
+        if (withVersion)
+        {
+            length = HistoryKey.WriteRevision(_historyKey, groupLength, RowRecord.RevisionOf(record));
+            database.Put(batch, Family.History, _historyKey.AsSpan(0, length), record);
+        }
+
+        if ((range.StaysListed || range.Lease > 0) && RowRecord.LeaseOf(record) is > 0 and var lease)
+        {
+            database.Delete(batch, Family.LeaseRows, LeaseIndex.KeyOf(lease, rowKey));
+        }
+
+        database.Delete(batch, Family.Rows, rowKey);
+        database.Unflushed.Add(rowKey);
+        // Other rows lie between those of a lease, so a rewrite of their range gains less.
+        if (range.Lease > 0)
+        {
+            database.CreditOf(Family.Rows).OnDeleted(rowKey, record.Length);
+        }
+        else
+        {
+            database.CreditOf(Family.Rows).OnCleared(rowKey, record.Length);
+        }
     }
 }
 

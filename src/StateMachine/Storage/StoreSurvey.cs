@@ -86,7 +86,7 @@ public sealed record StoreSurvey(
     {
         Expect.That(!RowRecord.Read(value).IsTombstone, "a tombstone must not be stored among the current rows");
         // Skip a row that a range delete has removed, but that has not been moved into history yet.
-        if (cleared.RevisionOf(key, RowRecord.RevisionOf(value)) > 0)
+        if (cleared.RevisionOf(key, value) > 0)
         {
             return;
         }

@@ -161,7 +161,7 @@ internal sealed class TableSizes
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
             // The rows of a cleared range are deleted, but stay in place until they are removed in the background.
-            var isCleared = cleared.RevisionOf(cursor.Key, RowRecord.RevisionOf(cursor.Value)) != 0;
+            var isCleared = cleared.RevisionOf(cursor.Key, cursor.Value) != 0;
             if (!isCleared)
             {
                 Change(RowKey.TableOf(cursor.Key), Of(cursor.Key, cursor.Value));

@@ -23,7 +23,7 @@ public sealed class LazyDropTests
     [Fact]
     public void Drop_stores_its_range_and_its_note_in_the_documented_bytes()
     {
-        using var member = new Member(Lazy);
+        using var member = new MemberStore(Lazy);
         member.Apply(Encode(PutOn(new(0, 5_000), "a")), _drop);
         member.Store.Dispose();
 
@@ -47,7 +47,7 @@ public sealed class LazyDropTests
     [Fact]
     public void End_of_a_sweep_keeps_the_note_of_a_later_drop()
     {
-        using var member = new Member(Lazy);
+        using var member = new MemberStore(Lazy);
         member.Apply(Encode(PutOn(new(0, 5_000), "a")), _drop, Encode(PutOn(new(0, 5_000), "a")), _drop);
 
         member.Apply(Encode(new Operation.EndLeases([1], Term: 1)), Notes.EncodeSwept(drop: 2));
@@ -59,7 +59,7 @@ public sealed class LazyDropTests
     [Fact]
     public void Drop_passes_no_keys_and_ends_no_leases()
     {
-        using var member = new Member(Lazy);
+        using var member = new MemberStore(Lazy);
         member.Apply([.. Enumerable.Range(0, 1_000).Select(static row => Encode(PutOn(new(0, 5_000), $"{row}")))]);
 
         var before = ScannedKeys.All;
@@ -74,7 +74,7 @@ public sealed class LazyDropTests
     [Fact]
     public void Left_over_lease_that_other_sites_know_is_not_renewed()
     {
-        using var member = new Member(Lazy);
+        using var member = new MemberStore(Lazy);
         var renewal = Encode(new Operation.RenewExpiry(2));
         member.Apply(_becomeSite, Encode(PutOn(new(0, 5_000), "a")));
         var renewed = Assert.Single(member.Apply(renewal));
@@ -90,7 +90,7 @@ public sealed class LazyDropTests
     [Fact]
     public void Expiry_of_a_left_over_lease_spares_the_new_row_of_its_key()
     {
-        using var member = new Member(Lazy);
+        using var member = new MemberStore(Lazy);
         member.Apply(Encode(PutOn(new(0, 5_000), "a")), Encode(PutOn(new(0, 5_000), "b")), _drop);
         member.Apply(Encode(PutOn(default, "a")));
 
@@ -103,7 +103,7 @@ public sealed class LazyDropTests
     [Fact]
     public void Dropped_rows_do_not_count_against_the_limit_of_their_lease()
     {
-        using var member = new Member(Lazy);
+        using var member = new MemberStore(Lazy);
         member.Apply(Encode(new Operation.GrantLease(10_000, null)));
         var puts = Enumerable.Range(0, LeaseRecord.MaximumRows).Select(static row => PutOn(new(1, 0), $"{row}"));
         member.Apply([.. puts.Chunk(100).Select(Encode)]);
@@ -118,7 +118,7 @@ public sealed class LazyDropTests
     [Theory, InlineData(false), InlineData(true)]
     public void Restore_has_the_same_hash_and_leases(bool isBaseAfterDrop)
     {
-        using var member = new Member(Lazy);
+        using var member = new MemberStore(Lazy);
         using var folder = new TemporaryFolder();
         var copy = Path.Combine(folder.Path, "copy");
         member.Apply(Encode(PutOn(new(0, 5_000), "a")), Encode(PutOn(new(0, 5_000), "b")));
@@ -167,9 +167,9 @@ public sealed class LazyDropTests
 
     private static void Compare(Random random)
     {
-        using var eager = new Member(Lazy - 1);
-        using var idle = new Member(Lazy);
-        using var busy = new Member(Lazy);
+        using var eager = new MemberStore(Lazy - 1);
+        using var idle = new MemberStore(Lazy);
+        using var busy = new MemberStore(Lazy);
         List<long> ids = [1];
         All(Encode(new Operation.GrantLease(10_000, null)));
 
@@ -238,66 +238,4 @@ public sealed class LazyDropTests
 
     private static byte[] Encode(params Operation[] operations) =>
         EntryCodec.EncodeTransaction(Transaction.Of(operations));
-
-    private sealed class Member : IDisposable
-    {
-        private readonly TemporaryFolder _folder = new();
-        private readonly int _stateVersion;
-        private int _generation;
-
-        public Member(int stateVersion) => (_stateVersion, Store) = (stateVersion, Open());
-
-        public string Folder => Path.Combine(_folder.Path, $"{_generation}");
-
-        public RowStore Store { get; private set; }
-
-        public string[] Apply(params byte[][] transactions)
-        {
-            ReadOnlyMemory<byte>[] all = [.. transactions.Select(static each => (ReadOnlyMemory<byte>)each)];
-            var entry = EntryCodec.ComposeEntryForVersion(_stateVersion, new(1, 2), Store.Applied.Time + 1, all);
-            return [.. Store.Apply(Store.Applied.Index + 1, 1, entry).Select(Describe)];
-        }
-
-        public string[] Rows()
-        {
-            using var view = Store.Read();
-            var (tables, revision) = (new[] { "t", "u" }, view.Position.Revision);
-            return [.. tables.SelectMany(table => view.Range(table, KeyRange.All, revision)).Select(Describe)];
-        }
-
-        /// <summary>The leases that are not left over, with their rows.</summary>
-        public string[] Leases()
-        {
-            using var view = Store.Read();
-            return
-            [
-                .. from lease in LeaseRecord.Range(view, KeyRange.All)
-                let id = LeaseRecord.IdOf(lease.Key.Span)
-                let rows = view.RowsOfLease(id).Select(static row => $"{row.Table}/{Text(row.Key)}")
-                select $"{id}: {string.Join(' ', rows)}",
-            ];
-        }
-
-        public void Restart()
-        {
-            Store.Flush();
-            Store.Dispose();
-            Store = Open();
-        }
-
-        public void RestartOnSnapshot()
-        {
-            _generation++;
-            Store.Checkpoint(Folder);
-            Restart();
-        }
-
-        public void Dispose()
-        {
-            Store.Dispose();
-            _folder.Dispose();
-        }
-
-        private RowStore Open() => RowStore.Open(Folder, new RowStoreOptions { IndexesInBackground = false });
-    }
 }
