@@ -18,20 +18,15 @@ internal static class TokenPatch
     {
         var problem =
             TokenPath.Read(call, out var name) ?? call.Query.RejectUnknown() ?? TokenPath.RejectOptions(call.Options);
-        JsonRequest? request = null;
-        if (problem is null)
-        {
-            (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyLength, _types);
-        }
-
-        using (request)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, MaxBodyLength, _types);
+        if (request is not null)
         {
             await (
-                (problem ?? Check(request!.Json)) is { } rejection
+                Check(request.Json) is { } rejection
                     ? call.RejectAsync(rejection)
                     : WritePath.RunAsync(
                         call,
-                        new TokenChange(name, JsonText.Write(request!.Json.WriteTo)),
+                        new TokenChange(name, JsonText.Write(request.Json.WriteTo)),
                         request.Body
                     )
             );

@@ -26,41 +26,24 @@ internal static class TokenPut
                         + "tokens in --admin-token-file; choose another name"
                 )
                 : null;
-        JsonRequest? request = null;
-        if (problem is null)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, MaxBodyLength);
+        if (request is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyLength, JsonRequest.Types);
+            return;
         }
 
-        using (request)
+        // The new token must not outlive the caller's own, or have a scope that ends in "*", which is no wildcard.
+        problem = Read(request.Json, call.Api.Consensus.Clock.GetUtcNow(), out var row, out var secret) is { } fault
+            ? Rejections.OfInput(fault)
+            : call.Caller?.RequireNoLaterExpiry(row) ?? TokenWrite.CheckScopes(call, name, row);
+        if (problem is not null)
         {
-            TokenRow? row = null;
-            string? secret = null;
-            var now = call.Api.Consensus.Clock.GetUtcNow();
-            if (problem is null && Read(request!.Json, now, out row, out secret) is { } fault)
-            {
-                problem = Rejections.OfInput(fault);
-            }
-
-            // The new token must not outlive the caller's own, or have a scope that ends in "*", which is no wildcard.
-            if (row is not null)
-            {
-                problem ??= call.Caller?.RequireNoLaterExpiry(row) ?? TokenWrite.CheckScopes(call, name, row);
-            }
-
-            await (
-                problem is not null
-                    ? call.RejectAsync(problem)
-                    : WritePath.RunAsync(
-                        call,
-                        new TokenWrite(name, row!, secret)
-                        {
-                            IsCopy = request!.Body.AsSpan().SequenceEqual(row!.ToJson()),
-                        },
-                        request.Body
-                    )
-            );
+            await call.RejectAsync(problem);
+            return;
         }
+
+        var write = new TokenWrite(name, row, secret) { IsCopy = request.Body.AsSpan().SequenceEqual(row.ToJson()) };
+        await WritePath.RunAsync(call, write, request.Body);
     }
 
     // Parses the body. A client may send the SHA-256 of its own secret. Otherwise a secret is generated, and returned

@@ -15,66 +15,59 @@ internal static partial class PostBatch
     public static async ValueTask RespondAsync(Call call)
     {
         var problem = call.Query.RejectUnknown() ?? RejectHeaders(call.Options);
-        JsonRequest? request = null;
-        if (problem is null)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, RequestBody.MaxLength);
+        if (request is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, RequestBody.MaxLength, JsonRequest.Types);
+            return;
         }
 
-        using (request)
+        problem = BatchWrite.Read(request.Json, call.Api.Options.MaxValue, out var items, call.IsFromSite) is { } fault
+            ? Rejections.OfInput(fault)
+            : await AdmitAsync(call, items);
+        if (problem is not null)
         {
-            BatchItem[] items = [];
-            if (
-                problem is null
-                && BatchWrite.Read(request!.Json, call.Api.Options.MaxValue, out items, call.IsFromSite) is { } fault
-            )
-            {
-                problem = Rejections.OfInput(fault);
-            }
-
-            // Report the keys for the statistics of the busiest keys.
-            foreach (var item in problem is null ? items : [])
-            {
-                call.Touch(item.Input);
-            }
-
-            // The client's session has used other sites (clusters that share tables). Wait until the writes that it saw
-            // there have been replicated here.
-            if (problem is null && call.Options.OtherSites is not null)
-            {
-                var tables = items.SelectMany(static item => item.Input.Tables()).Select(static named => named.Table);
-                problem = await call.Api.Sites.Sessions.WaitAsync(call, tables.Distinct());
-            }
-
-            // The caller's JWT may have expired while the body arrived. It may still write then, but gets no rows.
-            if (problem is null && Array.Exists(items, static item => item.Input.HasReads))
-            {
-                problem = call.RejectIfExpired();
-            }
-
-            // A batch that returns or compares rows must also pass the caller's rate limit on reads.
-            if (problem is null && Array.Exists(items, static item => item.Input.HasReads || !item.Input.If.IsEmpty))
-            {
-                problem = call.AdmitRead();
-            }
-
-            // Each operation counts as a request against the caller's rate limit, and each item as at least one.
-            call.Account?.ChargeOperations(
-                problem is null ? items.Sum(static item => Math.Max(1, item.Input.OperationCount)) : 0
-            );
-
-            if (problem is not null)
-            {
-                await call.RejectAsync(problem);
-                return;
-            }
-
-            // A batch of shared rows may have to go to their home site, or wait for a first attempt at another site.
-            await (
-                call.Api.SharedRows.TryBatchAtHome(call, items, request!.Body)
-                ?? BatchWrite.RunAsync(call, items, request.Body).AsTask()
-            );
+            await call.RejectAsync(problem);
+            return;
         }
+
+        // Each operation counts as a request against the caller's rate limit, and each item as at least one.
+        call.Account?.ChargeOperations(items.Sum(static item => Math.Max(1, item.Input.OperationCount)));
+
+        // A batch of shared rows may have to go to their home site, or wait for a first attempt at another site.
+        await (
+            call.Api.SharedRows.TryBatchAtHome(call, items, request.Body)
+            ?? BatchWrite.RunAsync(call, items, request.Body).AsTask()
+        );
+    }
+
+    /// <summary>Returns why a valid batch must not run now, or null.</summary>
+    private static async ValueTask<Problem?> AdmitAsync(Call call, BatchItem[] items)
+    {
+        // Report the keys for the statistics of the busiest keys.
+        foreach (var item in items)
+        {
+            call.Touch(item.Input);
+        }
+
+        // The client's session has used other sites (clusters that share tables). Wait until the writes that it saw
+        // there have been replicated here.
+        if (call.Options.OtherSites is not null)
+        {
+            var tables = items.SelectMany(static item => item.Input.Tables()).Select(static named => named.Table);
+            if (await call.Api.Sites.Sessions.WaitAsync(call, tables.Distinct()) is { } notReplicated)
+            {
+                return notReplicated;
+            }
+        }
+
+        // The caller's JWT may have expired while the body arrived. It may still write then, but gets no rows.
+        if (Array.Exists(items, static item => item.Input.HasReads))
+        {
+            return call.RejectIfExpired() ?? call.AdmitRead();
+        }
+
+        // A batch that only compares rows counts against the caller's rate limit on reads too.
+        return Array.Exists(items, static item => !item.Input.If.IsEmpty) ? call.AdmitRead() : null;
     }
 
     /// <summary>Writes the response, which is 200 even if items have failed: each item has its own status.</summary>

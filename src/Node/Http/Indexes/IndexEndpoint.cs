@@ -56,20 +56,13 @@ internal static class IndexEndpoint
     public static async ValueTask PutAsync(Call call)
     {
         var problem = Read(call, call.KeyText, out var table, out var name);
-        JsonRequest? request = null;
-        if (problem is null)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, MaxBodyLength);
+        if (request is not null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyLength, JsonRequest.Types);
-        }
-
-        using (request)
-        {
-            Operation.DefineIndex? define = null;
-            problem ??= ReadBody(request!.Json, table, name, out define);
             await (
-                problem is null
-                    ? WritePath.RunAsync(call, new IndexWrite(define!), request!.Body)
-                    : call.RejectAsync(problem)
+                ReadBody(request.Json, table, name, out var define) is { } invalid
+                    ? call.RejectAsync(invalid)
+                    : WritePath.RunAsync(call, new IndexWrite(define!), request.Body)
             );
         }
     }

@@ -30,29 +30,31 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
 
     public JsonElement Json => Document.RootElement;
 
-    /// <summary>Reads a request's body.</summary>
+    /// <summary>Reads a request's body, or sends the rejection and returns null.</summary>
+    /// <param name="problem">An error in the path, query or headers. It is sent without reading the body.</param>
     /// <param name="max">The maximum length, in bytes.</param>
-    public static async ValueTask<(Problem? Problem, JsonRequest? Request)> ReadAsync(
+    /// <param name="types">The accepted media types; null for <see cref="Types"/>.</param>
+    public static async ValueTask<JsonRequest?> ReadOrRejectAsync(
         Call call,
+        Problem? problem,
         int max,
-        string[] types,
+        string[]? types = null,
         bool requiresType = false
     )
     {
-        if (CheckType(call.Request, types, requiresType) is { } error)
+        problem ??= CheckType(call.Request, types ?? Types, requiresType);
+        if (problem is null)
         {
-            return (error, null);
+            (problem, var body) = await RequestBody.ReadJsonAsync(call, max);
+            problem ??= StrictJson.Check(body) is { } fault ? Rejections.OfInput(fault) : null;
+            if (problem is null)
+            {
+                return new JsonRequest(body, JsonDocument.Parse(body, StrictJson.Options));
+            }
         }
 
-        var (problem, body) = await RequestBody.ReadJsonAsync(call, max);
-        if (problem is not null)
-        {
-            return (problem, null);
-        }
-
-        return StrictJson.Check(body) is { } fault
-            ? (Rejections.OfInput(fault), null)
-            : (null, new JsonRequest(body, JsonDocument.Parse(body, StrictJson.Options)));
+        await call.RejectAsync(problem);
+        return null;
     }
 
     public void Dispose() => Document.Dispose();

@@ -20,24 +20,14 @@ internal static class CompactHistory
 
     public static async ValueTask RespondAsync(Call call)
     {
-        if ((call.Query.RejectUnknown() ?? CheckOptions(call.Options)) is { } error)
+        var problem = call.Query.RejectUnknown() ?? CheckOptions(call.Options);
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, call.Api.Options.MaxValue);
+        if (request is not null)
         {
-            await call.RejectAsync(error);
-            return;
-        }
-
-        var (problem, request) = await JsonRequest.ReadAsync(call, call.Api.Options.MaxValue, JsonRequest.Types);
-        using (request)
-        {
-            var revision = 0L;
-            TimeSpan? age = null;
-            var raises = false;
-            var isForced = false;
-            problem ??= Read(request!.Json, out revision, out age, out raises, out isForced);
             await (
-                problem is not null
-                    ? call.RejectAsync(problem)
-                    : WritePath.RunAsync(call, new HistoryCompaction(revision, age, raises, isForced), request!.Body)
+                Read(request.Json, out var revision, out var age, out var raises, out var isForced) is { } invalid
+                    ? call.RejectAsync(invalid)
+                    : WritePath.RunAsync(call, new HistoryCompaction(revision, age, raises, isForced), request.Body)
             );
         }
     }

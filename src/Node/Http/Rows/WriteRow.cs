@@ -97,24 +97,17 @@ internal static class WriteRow
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[] key = [];
         problem ??= Routes.ReadKey(call, out key) ?? call.Query.RejectUnknown();
-        JsonRequest? request = null;
-        if (problem is null)
+        var max = call.Api.Options.MaxValue;
+        using var request = await JsonRequest.ReadOrRejectAsync(
+            call,
+            problem,
+            max,
+            JsonRequest.PatchTypes,
+            requiresType: true
+        );
+        if (request is not null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(
-                call,
-                call.Api.Options.MaxValue,
-                JsonRequest.PatchTypes,
-                requiresType: true
-            );
-        }
-
-        using (request)
-        {
-            await (
-                problem is not null
-                    ? call.RejectAsync(problem)
-                    : WritePath.RunAsync(call, new RowPatch(table, key, request!.Json), request.Body)
-            );
+            await WritePath.RunAsync(call, new RowPatch(table, key, request.Json), request.Body);
         }
     }
 
@@ -198,35 +191,24 @@ internal static class WriteRow
 
     private static async ValueTask PutJsonAsync(Call call, string table, byte[] key, LeaseChoice lease, bool isImport)
     {
-        var (problem, request) = await JsonRequest.ReadAsync(
+        using var request = await JsonRequest.ReadOrRejectAsync(
             call,
-            RowLimits.MaxJsonBody(call, isImport),
-            JsonRequest.Types
+            problem: null,
+            RowLimits.MaxJsonBody(call, isImport)
         );
-        using (request)
+        if (request is not null)
         {
-            await (
-                problem is not null
-                    ? call.RejectAsync(problem)
-                    : WritePath.RunAsync(
-                        call,
-                        new RowPut(table, key, request!.Json, lease) { IsImport = isImport },
-                        request.Body
-                    )
-            );
+            var put = new RowPut(table, key, request.Json, lease) { IsImport = isImport };
+            await WritePath.RunAsync(call, put, request.Body);
         }
     }
 
     private static async ValueTask PostJsonAsync(Call call, string table, LeaseChoice lease)
     {
-        var (problem, request) = await JsonRequest.ReadAsync(call, call.Api.Options.MaxValue, JsonRequest.Types);
-        using (request)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem: null, call.Api.Options.MaxValue);
+        if (request is not null)
         {
-            await (
-                problem is not null
-                    ? call.RejectAsync(problem)
-                    : WritePath.RunAsync(call, new RowPost(table, request!.Json, lease), request.Body)
-            );
+            await WritePath.RunAsync(call, new RowPost(table, request.Json, lease), request.Body);
         }
     }
 

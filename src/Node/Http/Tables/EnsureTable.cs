@@ -15,28 +15,19 @@ internal static class EnsureTable
             ?? call.Query.TakeFlag("dry-run", out isDryRun)
             ?? call.Query.RejectUnknown("dry-run")
             ?? CheckTarget(call, table);
-        JsonRequest? request = null;
-        if (problem is null)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, WriteTable.MaxBodyLength);
+        if (request is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, WriteTable.MaxBodyLength, JsonRequest.Types);
+            return;
         }
 
-        using (request)
-        {
-            if (problem is not null)
-            {
-                await call.RejectAsync(problem);
-                return;
-            }
-
-            call.AllowRetries(RetrySafety.Idempotent);
-            call.OnlyReads = isDryRun;
-            await (
-                WantedTable.Read(table, request!.Json, TableChecks.Stored(call, table), out var wanted) is { } fault
-                    ? call.RejectAsync(Rejections.OfInput(fault))
-                    : ReadPath.RunAsync(call, new TableEnsure(wanted, isDryRun, request.Body))
-            );
-        }
+        call.AllowRetries(RetrySafety.Idempotent);
+        call.OnlyReads = isDryRun;
+        await (
+            WantedTable.Read(table, request.Json, TableChecks.Stored(call, table), out var wanted) is { } fault
+                ? call.RejectAsync(Rejections.OfInput(fault))
+                : ReadPath.RunAsync(call, new TableEnsure(wanted, isDryRun, request.Body))
+        );
     }
 
     public static ValueTask WriteResponseAsync(Call call, TableEnsured ensured)

@@ -15,24 +15,11 @@ internal static class WriteColumn
             ReadTarget(call, out var table, out var name, out var isForced)
             ?? badFlag
             ?? call.Query.RejectUnknown("force", "erase");
-        JsonRequest? request = null;
-        if (problem is null)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, WriteTable.MaxBodyLength);
+        if (request is not null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, WriteTable.MaxBodyLength, JsonRequest.Types);
-        }
-
-        using (request)
-        {
-            await (
-                problem is not null
-                    ? call.RejectAsync(problem)
-                    : RunAsync(
-                        call,
-                        table,
-                        new ColumnWrite(table, name, request!.Json, isForced) { Erases = erases },
-                        request.Body
-                    )
-            );
+            var write = new ColumnWrite(table, name, request.Json, isForced) { Erases = erases };
+            await RunAsync(call, table, write, request.Body);
         }
     }
 

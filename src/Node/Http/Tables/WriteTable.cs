@@ -18,33 +18,24 @@ internal static class WriteTable
             TablePath.ReadForWriting(call, out var table)
             ?? call.Query.TakeFlag("force", out isForced)
             ?? call.Query.RejectUnknown("force");
-        JsonRequest? request = null;
-        if (problem is null)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, MaxBodyLength);
+        if (request is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyLength, JsonRequest.Types);
+            return;
         }
 
-        using (request)
+        var stored = TableChecks.Stored(call, table);
+        if (RequestedDefinition.Read(table, request.Json, stored, out var specified) is { } fault)
         {
-            if (problem is not null)
-            {
-                await call.RejectAsync(problem);
-                return;
-            }
-
-            var stored = TableChecks.Stored(call, table);
-            if (RequestedDefinition.Read(table, request!.Json, stored, out var specified) is { } fault)
-            {
-                await call.RejectAsync(Rejections.OfInput(fault));
-                return;
-            }
-
-            // Requests for a table without a leader use this node's definition without consulting the leader. So the
-            // response waits until this node has applied it, or the client's next request could miss it.
-            call.HasSteps = true;
-            call.AwaitsLocalApply = specified.Definition.Leaderless is not null;
-            await WritePath.RunAsync(call, new TablePut(table, specified, isForced), request.Body);
+            await call.RejectAsync(Rejections.OfInput(fault));
+            return;
         }
+
+        // Requests for a table without a leader use this node's definition without consulting the leader. So the
+        // response waits until this node has applied it, or the client's next request could miss it.
+        call.HasSteps = true;
+        call.AwaitsLocalApply = specified.Definition.Leaderless is not null;
+        await WritePath.RunAsync(call, new TablePut(table, specified, isForced), request.Body);
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.TableDefined defined)

@@ -15,61 +15,48 @@ internal static class Transact
     public static async ValueTask RespondAsync(Call call)
     {
         var problem = call.Query.RejectUnknown() ?? RejectConditionHeader(call);
-        JsonRequest? request = null;
-        if (problem is null)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, RequestBody.MaxLength);
+        if (request is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, RequestBody.MaxLength, JsonRequest.Types);
+            return;
         }
 
-        using (request)
+        var body = request.Body;
+        problem = TransactionInput.Read(request.Json, call.Api.Options.MaxValue, out var input) is { } fault
+            ? Rejections.OfInput(fault)
+            : await AdmitAsync(call, input, body.Length);
+        if (problem is not null)
         {
-            TransactionInput? input = null;
-            if (
-                problem is null
-                && TransactionInput.Read(request!.Json, call.Api.Options.MaxValue, out input) is { } fault
-            )
-            {
-                problem = Rejections.OfInput(fault);
-            }
-
-            if (problem is null)
-            {
-                call.Touch(input!);
-            }
-
-            // Check the caller's rate limits.
-            problem ??= call.AdmitTransaction(input!, request!.Body.Length);
-            if (problem is null && (call.Options.OtherSites is not null || Coverage.AsksForAllWrites(call)))
-            {
-                problem = await WaitForOtherSitesAsync(call, input!);
-            }
-
-            if (problem is null && input!.HasReads)
-            {
-                // Returning rows needs a token that has not expired meanwhile, and memory for the rows.
-                problem = call.RejectIfExpired() ?? Rejections.OfWaitingRows(call.Api);
-            }
-
-            if (problem is not null)
-            {
-                await call.RejectAsync(problem);
-            }
-            else if (TransactionQuery.AppliesTo(call, input!))
-            {
-                // It only reads, so it is served from a view, without a log entry.
-                await TransactionRead.RespondAsync(call, input!, request!.Body);
-            }
-            else
-            {
-                // Usually it goes through this cluster's log.
-                var body = request!.Body;
-                await (
-                    call.Api.LeaderlessRows.TryTransact(call, input!, body)
-                    ?? call.Api.SharedRows.TryTransactAtHome(call, input!, body)
-                    ?? WritePath.RunAsync(call, new TransactionWrite(input!), body).AsTask()
-                );
-            }
+            await call.RejectAsync(problem);
         }
+        else if (TransactionQuery.AppliesTo(call, input))
+        {
+            // It only reads, so it is served from a view, without a log entry.
+            await TransactionRead.RespondAsync(call, input, body);
+        }
+        else
+        {
+            // Usually it goes through this cluster's log.
+            await (
+                call.Api.LeaderlessRows.TryTransact(call, input, body)
+                ?? call.Api.SharedRows.TryTransactAtHome(call, input, body)
+                ?? WritePath.RunAsync(call, new TransactionWrite(input), body).AsTask()
+            );
+        }
+    }
+
+    /// <summary>Returns why a valid transaction must not run now, such as its caller's rate limit; or null.</summary>
+    private static async ValueTask<Problem?> AdmitAsync(Call call, TransactionInput input, int bodyLength)
+    {
+        call.Touch(input);
+        var problem = call.AdmitTransaction(input, bodyLength);
+        if (problem is null && (call.Options.OtherSites is not null || Coverage.AsksForAllWrites(call)))
+        {
+            problem = await WaitForOtherSitesAsync(call, input);
+        }
+
+        // Returning rows needs a token that has not expired meanwhile, and memory for the rows.
+        return problem ?? (input.HasReads ? call.RejectIfExpired() ?? Rejections.OfWaitingRows(call.Api) : null);
     }
 
     /// <summary>Responds with a transaction's result.</summary>

@@ -10,35 +10,27 @@ internal static class PostUpload
 {
     public static async ValueTask RespondAsync(Call call)
     {
-        if ((call.Query.RejectUnknown() ?? RejectHeaders(call.Options)) is { } error)
+        var problem = call.Query.RejectUnknown() ?? RejectHeaders(call.Options);
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, RequestBody.MaxLength);
+        if (request is null)
         {
-            await call.RejectAsync(error);
             return;
         }
 
-        var (problem, request) = await JsonRequest.ReadAsync(call, RequestBody.MaxLength, JsonRequest.Types);
-        using (request)
+        if (UploadInput.Read(request.Json, request.Body, out var input) is { } fault)
         {
-            if (request is null)
-            {
-                await call.RejectAsync(problem!);
-            }
-            else if (UploadInput.Read(request.Json, request.Body, out var input) is { } fault)
-            {
-                await call.RejectAsync(Rejections.OfInput(fault));
-            }
-            else
-            {
-                // Each row counts as one request toward the caller's rate limit, if it has one.
-                call.Account?.ChargeOperations(input.Writes.Sum(static write => write.Rows.Length));
-                foreach (var row in input.Writes.SelectMany(static write => write.Rows))
-                {
-                    call.Touch(row, static each => TouchedKeys.Row(each.Table, each.Key, writes: true));
-                }
-
-                await WritePath.RunAsync(call, new UploadWrite(input), request.Body);
-            }
+            await call.RejectAsync(Rejections.OfInput(fault));
+            return;
         }
+
+        // Each row counts as one request toward the caller's rate limit, if it has one.
+        call.Account?.ChargeOperations(input.Writes.Sum(static write => write.Rows.Length));
+        foreach (var row in input.Writes.SelectMany(static write => write.Rows))
+        {
+            call.Touch(row, static each => TouchedKeys.Row(each.Table, each.Key, writes: true));
+        }
+
+        await WritePath.RunAsync(call, new UploadWrite(input), request.Body);
     }
 
     /// <summary>Responds with the writes that were rejected.</summary>

@@ -57,28 +57,20 @@ internal static class LeaderlessRowEndpoint
             ?? (key is null ? null : call.Query.TakeFlag("import", out isImport))
             ?? ReplicaParameters.ReadTtl(call, out ttl)
             ?? call.Query.RejectUnknown("ttl");
-        JsonRequest? request = null;
-        if (problem is null)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, RowLimits.MaxJsonBody(call, isImport));
+        if (request is null)
         {
-            (problem, request) = await JsonRequest.ReadAsync(
-                call,
-                RowLimits.MaxJsonBody(call, isImport),
-                JsonRequest.Types
-            );
-            problem ??= RequestBody.ReserveForDefaults(call, table);
+            return;
         }
 
-        using (request)
+        if (RequestBody.ReserveForDefaults(call, table) is { } overloaded)
         {
-            if (problem is not null)
-            {
-                await call.RejectAsync(problem);
-            }
-            else if (!await OwnerForwarding.TryAsync(call, table, key, request!.Body))
-            {
-                var retry = ReplicaParameters.RetryInfoOf(call);
-                await ReplicaRowRequests.PutAsync(call, table, key, request.Json, ttl, retry, options, isImport);
-            }
+            await call.RejectAsync(overloaded);
+        }
+        else if (!await OwnerForwarding.TryAsync(call, table, key, request.Body))
+        {
+            var retry = ReplicaParameters.RetryInfoOf(call);
+            await ReplicaRowRequests.PutAsync(call, table, key, request.Json, ttl, retry, options, isImport);
         }
     }
 
@@ -112,34 +104,44 @@ internal static class LeaderlessRowEndpoint
             ?? RequestedQuorums.OfWrite(call, table, ReplicaParameters.TakeN(call), out options)
             ?? ReplicaParameters.ReadTtl(call, out ttl)
             ?? call.Query.RejectUnknown("ttl");
-        JsonRequest? request = null;
-        if (problem is null && RequestBody.IsIn(call))
+        if (problem is null && !RequestBody.IsIn(call))
         {
-            (problem, request) = await JsonRequest.ReadAsync(
+            await ReplicaRowRequests.MoveExpiryAsync(
                 call,
-                call.Api.Options.MaxValue,
-                JsonRequest.PatchTypes,
-                requiresType: true
+                table,
+                key,
+                ttl,
+                ReplicaParameters.RetryInfoOf(call),
+                options
             );
-            problem ??= RequestBody.ReserveForDefaults(call, table);
+            return;
         }
 
-        using (request)
+        using var request = await JsonRequest.ReadOrRejectAsync(
+            call,
+            problem,
+            call.Api.Options.MaxValue,
+            JsonRequest.PatchTypes,
+            requiresType: true
+        );
+        if (request is null)
         {
-            if (problem is not null)
-            {
-                await call.RejectAsync(problem);
-            }
-            else if (request is null || (ttl is not null && IsEmptyObject(request.Json)))
-            {
-                var retry = ReplicaParameters.RetryInfoOf(call);
-                await ReplicaRowRequests.MoveExpiryAsync(call, table, key, ttl, retry, options);
-            }
-            else if (!await OwnerForwarding.TryAsync(call, table, key, request.Body))
-            {
-                var retry = ReplicaParameters.RetryInfoOf(call);
-                await ReplicaRowRequests.PatchAsync(call, table, key, request.Json, ttl, retry, options);
-            }
+            return;
+        }
+
+        if (RequestBody.ReserveForDefaults(call, table) is { } overloaded)
+        {
+            await call.RejectAsync(overloaded);
+        }
+        else if (ttl is not null && IsEmptyObject(request.Json))
+        {
+            var retry = ReplicaParameters.RetryInfoOf(call);
+            await ReplicaRowRequests.MoveExpiryAsync(call, table, key, ttl, retry, options);
+        }
+        else if (!await OwnerForwarding.TryAsync(call, table, key, request.Body))
+        {
+            var retry = ReplicaParameters.RetryInfoOf(call);
+            await ReplicaRowRequests.PatchAsync(call, table, key, request.Json, ttl, retry, options);
         }
     }
 

@@ -45,23 +45,13 @@ internal static class TablePlacement
     /// <summary>Serves <c>PUT /v1/placement</c>, which pauses or resumes the moves of partitions.</summary>
     public static async ValueTask PutAsync(Call call)
     {
-        if (call.Query.RejectUnknown() is { } unknown)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, call.Query.RejectUnknown(), MaximumBody);
+        if (request is not null)
         {
-            await call.RejectAsync(unknown);
-            return;
-        }
-
-        var (problem, request) = await JsonRequest.ReadAsync(call, MaximumBody, JsonRequest.Types);
-        using (request)
-        {
-            if (request is not null && ReadPaused(request.Json) is { } isPaused)
-            {
-                await PlacementRequests.PauseAsync(call, isPaused, request.Body);
-                return;
-            }
-
-            await call.RejectAsync(
-                problem ?? Problem.Malformed("body", """the body is {"paused":true} or {"paused":false}""")
+            await (
+                ReadPaused(request.Json) is { } isPaused
+                    ? PlacementRequests.PauseAsync(call, isPaused, request.Body)
+                    : call.RejectAsync(Problem.Malformed("body", """the body is {"paused":true} or {"paused":false}"""))
             );
         }
     }

@@ -57,29 +57,24 @@ internal static class IssuerEndpoint
     /// </summary>
     public static async ValueTask PutAsync(Call call)
     {
-        var early =
+        var problem =
             ReadName(call, out var name)
             ?? CheckOptions(call, takesIfMatch: true)
             ?? IssuerWrite.CheckCaller(call.Caller);
-        if (early is not null)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, MaxBodyLength);
+        if (request is null)
         {
-            await call.RejectAsync(early);
             return;
         }
 
-        var (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyLength, JsonRequest.Types);
-        using (request)
-        {
-            IssuerDefinition definition = null!;
-            problem ??= IssuerDefinition.Parse(request!.Json, out definition) is { } fault
-                ? Rejections.OfInput(fault)
-                : call.Api.Get<IssuerKeys>().Fetcher.Check(definition);
-            await (
-                problem is not null
-                    ? call.RejectAsync(problem)
-                    : WritePath.RunAsync(call, new IssuerWrite(name, definition), request!.Body)
-            );
-        }
+        problem = IssuerDefinition.Parse(request.Json, out var definition) is { } fault
+            ? Rejections.OfInput(fault)
+            : call.Api.Get<IssuerKeys>().Fetcher.Check(definition);
+        await (
+            problem is not null
+                ? call.RejectAsync(problem)
+                : WritePath.RunAsync(call, new IssuerWrite(name, definition), request.Body)
+        );
     }
 
     /// <summary>

@@ -45,24 +45,17 @@ internal static class SharedRow
             problem = Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve is allowed only with PUT and DELETE");
         }
 
-        // A delete has no body. Its null value makes the resolution remove the row.
-        JsonRequest? request = null;
-        if (problem is null && !removes)
+        if (problem is null && removes)
         {
-            (problem, request) = await JsonRequest.ReadAsync(call, call.Api.Options.MaxValue, JsonRequest.Types);
+            // A delete has no body. Its null value makes the resolution remove the row.
+            await WritePath.RunAsync(call, new SharedResolution(table.Name, key, null, context), body: default);
+            return;
         }
 
-        using (request)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, call.Api.Options.MaxValue);
+        if (request is not null)
         {
-            await (
-                problem is not null
-                    ? call.RejectAsync(problem)
-                    : WritePath.RunAsync(
-                        call,
-                        new SharedResolution(table.Name, key, request?.Json, context),
-                        request?.Body
-                    )
-            );
+            await WritePath.RunAsync(call, new SharedResolution(table.Name, key, request.Json, context), request.Body);
         }
     }
 

@@ -18,31 +18,22 @@ internal static class SitePut
 
     public static async ValueTask RespondAsync(Call call)
     {
-        if ((SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } invalidTarget)
+        var problem = SitePath.Read(call, out var name) ?? call.Query.RejectUnknown();
+        using var request = await JsonRequest.ReadOrRejectAsync(call, problem, MaxBodyBytes);
+        if (request is null)
         {
-            await call.RejectAsync(invalidTarget);
             return;
         }
 
-        var (unreadable, request) = await JsonRequest.ReadAsync(call, MaxBodyBytes, JsonRequest.Types);
-        using (request)
+        if (ReadBody(request.Json, out var urls, out var tableToJoin) is { } fault)
         {
-            if (unreadable is not null)
-            {
-                await call.RejectAsync(unreadable);
-                return;
-            }
-
-            if (ReadBody(request!.Json, out var urls, out var tableToJoin) is { } fault)
-            {
-                await call.RejectAsync(Rejections.OfInput(fault));
-                return;
-            }
-
-            // With "own" the list of URLs is empty, which makes SiteWrite name this cluster.
-            Write write = tableToJoin is null ? new SiteWrite(name, urls) : new TableJoin(name, tableToJoin);
-            await WritePath.RunAsync(call, write, request.Body);
+            await call.RejectAsync(Rejections.OfInput(fault));
+            return;
         }
+
+        // With "own" the list of URLs is empty, which makes SiteWrite name this cluster.
+        Write write = tableToJoin is null ? new SiteWrite(name, urls) : new TableJoin(name, tableToJoin);
+        await WritePath.RunAsync(call, write, request.Body);
     }
 
     /// <summary>

@@ -217,12 +217,10 @@ internal static class SubscriptionCalls
     // Reads the name and the JSON body, and runs the handler. The JSON is valid only until the handler ends.
     private static async ValueTask WithJsonAsync(Call call, int maxLength, JsonHandler handler)
     {
-        var (problem, request) = ReadName(call, out var name) is { } error
-            ? (error, null)
-            : await JsonRequest.ReadAsync(call, maxLength, JsonRequest.Types);
-        using (request)
+        using var request = await JsonRequest.ReadOrRejectAsync(call, ReadName(call, out var name), maxLength);
+        if (request is not null)
         {
-            await (problem is not null ? call.RejectAsync(problem) : handler(name, request!.Json, request.Body));
+            await handler(name, request.Json, request.Body);
         }
     }
 
