@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using System.CommandLine;
 using System.Diagnostics;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -65,6 +67,13 @@ internal sealed class CommandContext(
 
     /// <summary>Pauses the command. A loop that waits with a deadline uses a <see cref="Poller"/>.</summary>
     internal Task DelayAsync(TimeSpan delay) => Task.Delay(delay, terminal.Time, cancellation);
+
+    /// <summary>Prints a result: as one line of JSON with <c>--json</c>, and otherwise as text.</summary>
+    internal Task PrintAsync<T>(T value, JsonTypeInfo<T> type, string? text) =>
+        Json ? PrintJsonAsync(value, type) : terminal.Out.WriteLineAsync(text);
+
+    internal Task PrintJsonAsync<T>(T value, JsonTypeInfo<T> type) =>
+        terminal.Out.WriteLineAsync(JsonSerializer.Serialize(value, type));
 
     /// <summary>Runs a command's action, and turns its failures into lines and exit codes.</summary>
     internal static Func<ParseResult, CancellationToken, Task<int>> Action(

@@ -5,6 +5,7 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
+/// <summary>A command's error as the user gets it: an exit code, a code for scripts, a message, and advice.</summary>
 internal sealed record Failure(
     int ExitCode,
     string Code,

@@ -12,7 +12,7 @@ namespace RaftCluster.Client;
 [RequiresDynamicCode(WebJson.UsesReflection)]
 internal static class LossyCollections
 {
-    private const BindingFlags OwnPublic = ReadOnlyMembers.Declared & ~BindingFlags.NonPublic;
+    private const BindingFlags OwnPublic = BackingFields.Declared & ~BindingFlags.NonPublic;
 
     /// <summary>A member of each collection type that JSON would lose; null for none. Every write asks.</summary>
     private static readonly ConcurrentDictionary<Type, string?> _lostMembers = new();
@@ -74,7 +74,7 @@ internal static class LossyCollections
             { GetMethod: null } => false,
             _ when property.GetMethod.IsDefined(typeof(CompilerGeneratedAttribute)) => true,
             { Name: "Capacity" } => false,
-            _ => property.CanWrite || ReadOnlyMembers.FieldReturnedBy(property) is not null,
+            _ => property.CanWrite || BackingFields.FieldReturnedBy(property) is not null,
         };
 
     private static bool IsOfLibrary(Type type) =>

@@ -185,9 +185,7 @@ internal static class BundleCommand
             .ToList();
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(
-                JsonSerializer.Serialize(new BundleLine(file, names), CliJson.Readable.BundleLine)
-            );
+            await context.PrintJsonAsync(new BundleLine(file, names), CliJson.Readable.BundleLine);
             return;
         }
 

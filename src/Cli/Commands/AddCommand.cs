@@ -2,7 +2,6 @@ using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -111,7 +110,7 @@ internal static class AddCommand
                 sum.Version,
                 Replayed: result.Replayed ? true : null
             );
-            await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.AddLine));
+            await context.PrintJsonAsync(line, CliJson.Readable.AddLine);
         }
         else
         {

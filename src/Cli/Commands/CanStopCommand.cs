@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -57,11 +56,9 @@ internal static class CanStopCommand
         };
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(
-                JsonSerializer.Serialize(
-                    new StoppableMember(id, CanStop: why is null, why, answer?.Zone),
-                    CliJson.Readable.StoppableMember
-                )
+            await context.PrintJsonAsync(
+                new StoppableMember(id, CanStop: why is null, why, answer?.Zone),
+                CliJson.Readable.StoppableMember
             );
         }
         else if (why is null)

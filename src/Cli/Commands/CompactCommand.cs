@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -71,14 +70,14 @@ internal static class CompactCommand
                     var age = context.Parsed.GetValue(older);
                     var isForced = context.Parsed.GetValue(force);
                     var result = await CompactAsync(client, revision, age, isForced, context.Cancellation);
-                    await context.Terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(result, CliJson.Readable.CompactResult)
-                            : string.Create(
-                                CultureInfo.InvariantCulture,
-                                $"history is kept from revision {result.OldestRevision} on; "
-                                    + $"the cluster is at revision {result.Revision}"
-                            )
+                    await context.PrintAsync(
+                        result,
+                        CliJson.Readable.CompactResult,
+                        string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"history is kept from revision {result.OldestRevision} on; "
+                                + $"the cluster is at revision {result.Revision}"
+                        )
                     );
                     if (result.HeldBy is { } holders)
                     {

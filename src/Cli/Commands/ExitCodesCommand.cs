@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 
 namespace RaftCluster.Cli;
 
@@ -20,9 +19,7 @@ internal static class ExitCodesCommand
                         [
                             .. ExitCodes.All.Select(known => new ExitCodeLine(known.Code, known.Meaning)),
                         ];
-                        await terminal.Out.WriteLineAsync(
-                            JsonSerializer.Serialize(all, CliJson.Readable.ExitCodeLineArray)
-                        );
+                        await context.PrintJsonAsync(all, CliJson.Readable.ExitCodeLineArray);
                         return ExitCodes.Ok;
                     }
 

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -57,7 +56,7 @@ internal static class GetCommand
                     Created: null,
                     Version: null
                 );
-            await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.RowLine));
+            await context.PrintJsonAsync(line, CliJson.Readable.RowLine);
             return row is null ? ExitCodes.NotFound : ExitCodes.Ok;
         }
 

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -58,13 +57,10 @@ internal static class LeaderCommand
     internal static async Task<int> ShowAsync(CommandContext context, LeaderInfo? leader)
     {
         var sentence = leader is null ? "nobody leads" : $"{leader.Id} leads";
-        await context.Terminal.Out.WriteLineAsync(
-            context.Json
-                ? JsonSerializer.Serialize(
-                    new LeaderLine(leader?.Id, leader?.Url?.GetLeftPart(UriPartial.Authority)),
-                    CliJson.Readable.LeaderLine
-                )
-                : sentence
+        await context.PrintAsync(
+            new LeaderLine(leader?.Id, leader?.Url?.GetLeftPart(UriPartial.Authority)),
+            CliJson.Readable.LeaderLine,
+            sentence
         );
         return ExitCodes.Ok;
     }

@@ -22,10 +22,10 @@ internal static class Listing
     internal static async Task<int> CountAsync(CommandContext context, Task<long> counting)
     {
         var rows = await counting;
-        await context.Terminal.Out.WriteLineAsync(
-            context.Json
-                ? JsonSerializer.Serialize(new CountLine(rows), CliJson.Default.CountLine)
-                : rows.ToString(CultureInfo.InvariantCulture)
+        await context.PrintAsync(
+            new CountLine(rows),
+            CliJson.Default.CountLine,
+            rows.ToString(CultureInfo.InvariantCulture)
         );
         return ExitCodes.Ok;
     }

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 using Spectre.Console;
 
@@ -341,11 +340,9 @@ internal static class MemberCommand
 
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(
-                JsonSerializer.Serialize(
-                    new MembersLine(info.Index, info.Committed, info.Members, redundancy),
-                    CliJson.Readable.MembersLine
-                )
+            await context.PrintJsonAsync(
+                new MembersLine(info.Index, info.Committed, info.Members, redundancy),
+                CliJson.Readable.MembersLine
             );
             return ExitCodes.Ok;
         }

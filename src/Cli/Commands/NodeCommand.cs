@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 
 namespace RaftCluster.Cli;
 
@@ -39,14 +38,11 @@ internal static class NodeCommand
                 {
                     var id = context.Parsed.GetRequiredValue(node);
                     var leader = await client.DrainAsync(id, drained, context.Cancellation);
-                    await context.Terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(
-                                new LeaderLine(leader?.Id, leader?.Url?.GetLeftPart(UriPartial.Authority), id, drained),
-                                CliJson.Readable.LeaderLine
-                            )
-                            : $"{id} is {(drained ? "drained" : "no longer drained")}; "
-                                + $"{(leader is null ? "nobody leads" : $"{leader.Id} leads")}"
+                    await context.PrintAsync(
+                        new LeaderLine(leader?.Id, leader?.Url?.GetLeftPart(UriPartial.Authority), id, drained),
+                        CliJson.Readable.LeaderLine,
+                        $"{id} is {(drained ? "drained" : "no longer drained")}; "
+                            + $"{(leader is null ? "nobody leads" : $"{leader.Id} leads")}"
                     );
                     return ExitCodes.Ok;
                 }

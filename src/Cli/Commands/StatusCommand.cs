@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -123,9 +122,7 @@ internal static class StatusCommand
     {
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(
-                JsonSerializer.Serialize(report.ToLine(), CliJson.Readable.StatusLine)
-            );
+            await context.PrintJsonAsync(report.ToLine(), CliJson.Readable.StatusLine);
         }
         else
         {

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -52,7 +51,7 @@ internal static class TopCommand
 
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(top, CliJson.Default.TopReport));
+            await context.PrintJsonAsync(top, CliJson.Default.TopReport);
             return ExitCodes.Ok;
         }
 

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -45,10 +44,10 @@ internal static class UpgradeCommand
             );
         }
 
-        await context.Terminal.Out.WriteLineAsync(
-            context.Json
-                ? JsonSerializer.Serialize(new UpgradeLine(members.StateVersion), CliJson.Readable.UpgradeLine)
-                : $"the cluster uses the newest formats: state version {members.StateVersion}"
+        await context.PrintAsync(
+            new UpgradeLine(members.StateVersion),
+            CliJson.Readable.UpgradeLine,
+            $"the cluster uses the newest formats: state version {members.StateVersion}"
         );
         return ExitCodes.Ok;
     }

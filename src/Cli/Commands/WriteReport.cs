@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -48,7 +47,7 @@ internal static class WriteReport
         };
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.PutLine));
+            await context.PrintJsonAsync(line, CliJson.Readable.PutLine);
             return result switch
             {
                 PutResult.Refused => ExitCodes.PreconditionFailed,
@@ -120,7 +119,7 @@ internal static class WriteReport
                 ),
                 _ => throw new InvalidOperationException($"no such result: {result}"),
             };
-            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.DeleteLine));
+            await context.PrintJsonAsync(line, CliJson.Readable.DeleteLine);
             return result switch
             {
                 DeleteResult.Refused => ExitCodes.PreconditionFailed,

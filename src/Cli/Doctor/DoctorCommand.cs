@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 using Spectre.Console;
 
@@ -40,9 +39,7 @@ internal static class DoctorCommand
                     );
                     if (context.Json)
                     {
-                        await context.Terminal.Out.WriteLineAsync(
-                            JsonSerializer.Serialize(ToLine(examination), CliJson.Readable.DoctorLine)
-                        );
+                        await context.PrintJsonAsync(ToLine(examination), CliJson.Readable.DoctorLine);
                     }
                     else
                     {

@@ -4,9 +4,13 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Carries a typed change over to stored JSON. The stored JSON may have members that the type lacks, at any depth, and
-/// they stay.
+/// Applies a change of a typed object to the stored JSON, as a three-way merge. The stored JSON may have fields that
+/// the type lacks, at any depth, and they stay.
 /// </summary>
+/// <remarks>
+/// <c>before</c> and <c>after</c> are the object as the type writes it. For example, <c>{"a":1,"x":9}</c> is stored,
+/// and a type without x changes <c>{"a":1}</c> to <c>{"a":2}</c>. The result is <c>{"a":2,"x":9}</c>.
+/// </remarks>
 internal static class RowOverlay
 {
     /// <summary>Returns a copy of <paramref name="stored"/> with the difference of the other two.</summary>
@@ -33,22 +37,18 @@ internal static class RowOverlay
 
         foreach (var (name, value) in after)
         {
-            if (
-                !before.TryGetPropertyValue(name, out var old)
-                || (
-                    name == shape.Type?.PolymorphismOptions?.TypeDiscriminatorPropertyName
-                    && !JsonNode.DeepEquals(old, value)
-                )
-            )
+            var isNew = !before.TryGetPropertyValue(name, out var old);
+            var isDiscriminator = name == shape.Type?.PolymorphismOptions?.TypeDiscriminatorPropertyName;
+            if (isNew || (isDiscriminator && !JsonNode.DeepEquals(old, value)))
             {
-                // The discriminator of a derived type must stay first.
+                // Write the field afresh. The discriminator of a derived type must stay first.
                 _ = result.Remove(shape.NameIn(stored, name) ?? name);
                 var isFirst = after.GetAt(0).Key == name && shape.Property(after, name) is null;
                 result.Insert(isFirst ? 0 : result.Count, name, value?.DeepClone());
             }
             else if (!JsonNode.DeepEquals(old, value))
             {
-                result[StoredName(name)] = Changed(
+                result[StoredName(name)] = ApplyToValue(
                     stored[StoredName(name)],
                     old,
                     value,
@@ -64,7 +64,7 @@ internal static class RowOverlay
             !stored.ContainsKey(name) && spellings.TryGetValue(name, out var other) ? other : name;
     }
 
-    private static JsonNode? Changed(
+    private static JsonNode? ApplyToValue(
         JsonNode? stored,
         JsonNode? before,
         JsonNode? after,
@@ -144,7 +144,10 @@ internal static class RowOverlay
             member.Value is null || after.ContainsKey(member.Key) || stored.ContainsKey(member.Key)
         );
 
-    /// <summary>Keeps the stored form of each unchanged element, wherever it has moved.</summary>
+    /// <summary>
+    /// Merges a list. Elements have no ids, so each new one is matched by its JSON with a stored one, wherever that
+    /// was. A match keeps its stored form. Any other element is written as the type writes it.
+    /// </summary>
     private static JsonArray Apply(
         JsonArray stored,
         JsonArray before,
@@ -157,40 +160,41 @@ internal static class RowOverlay
         // a set has reordered the elements.
         var typed = stored.Select(element => element is JsonValue ? element : shape.Normalize(element)).ToList();
         var isInOrder = shape.Type is not null && before.Count == stored.Count && before.Zip(typed, stored).All(Agree);
-        var unused = stored
+        var unmatchedByJson = stored
             .Index()
             .Where(static one => one.Item is JsonObject or JsonArray)
-            .GroupBy(
-                one => (IsAt(one.Index) ? before[one.Index] : typed[one.Index])?.ToJsonString() ?? "",
-                static one => one.Index
-            )
+            .GroupBy(one => AsRead(one.Index)?.ToJsonString() ?? "", static one => one.Index)
             .ToDictionary(static equal => equal.Key, static equal => new Queue<int>(equal));
-        var hasNew = false;
+        var hasNewElement = false;
         var result = new JsonArray([.. after.Select(element => StoredForm(element)?.DeepClone())]);
 
-        // Nothing tells a changed element from one that was removed while another was added.
-        var dropped = unused
-            .Values.SelectMany(static equal => equal)
-            .Select(at => shape.FindUnknown(stored[at], IsAt(at) ? before[at] : typed[at]));
-        if (hasNew)
+        // A stored element without a match may have been changed and not removed, and then loses its unknown fields.
+        if (hasNewElement)
         {
-            Report(dropped, onLoss);
+            var unmatched = unmatchedByJson.Values.SelectMany(static equal => equal);
+            Report(unmatched.Select(at => shape.FindUnknown(stored[at], AsRead(at))), onLoss);
         }
 
         return result;
 
-        // Without metadata, the stored element must have all fields of the typed one.
-        bool IsAt(int at) =>
+        JsonNode? AsRead(int at) => IsSameElement(at) ? before[at] : typed[at];
+
+        // Whether before[at] was read from stored[at]. Without type metadata, that must have all its fields.
+        bool IsSameElement(int at) =>
             isInOrder || (shape.Type is null && at < before.Count && Agree((before[at], stored[at], before[at])));
 
         JsonNode? StoredForm(JsonNode? element)
         {
-            if (element is not null && unused.TryGetValue(element.ToJsonString(), out var equal) && equal.Count > 0)
+            if (
+                element is not null
+                && unmatchedByJson.TryGetValue(element.ToJsonString(), out var equal)
+                && equal.Count > 0
+            )
             {
                 return stored[equal.Dequeue()];
             }
 
-            hasNew = true;
+            hasNewElement = true;
             return element;
         }
     }

@@ -1,12 +1,20 @@
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <summary>Stores the changes that a caller has made to a typed row since it was read.</summary>
+/// <summary>
+/// Stores the changes that a caller has made to a typed row since it was read. It sends their difference as a merge
+/// patch. If a patch can't express them, it applies them to the current row by compare-and-swap instead.
+/// </summary>
 internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, JsonTypeInfo<T> ofTable)
 {
+    /// <remarks>
+    /// The caller has changed either the object in <paramref name="read"/> (in place), or a copy of it. There are five
+    /// versions of the row. <c>stored</c> is the JSON that was read, and <c>before</c> is that as the type writes it.
+    /// <c>held</c> is the read object as it is now, and <c>after</c> is <paramref name="changed"/>. <c>wanted</c> is
+    /// <c>stored</c> with the difference between <c>before</c> and <c>after</c>.
+    /// </remarks>
     internal async Task<PutResult> SendAsync(
         Row<T> read,
         RowBaseline<T>? baseline,
@@ -25,7 +33,7 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
         _ = ReadBack.Checked(after, changed, ofTable);
         if (isInPlace)
         {
-            var hadDefaults = AssumeAssigned(before, stored, after);
+            var hadDefaults = MissingColumns.AssumeAssigned(before, stored, after);
             if (options.Idempotency.IsGiven || (hadDefaults && !options.When.NamesRevision))
             {
                 rows.Telemetry?.WarnOfPatchInPlace(rows.Name, typeof(T));
@@ -33,8 +41,8 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
         }
         else if (baseline is not null)
         {
-            KeepGenerated(before, AsTyped(stored), held);
-            KeepInitialized(before, stored, held);
+            MissingColumns.KeepGenerated(before, AsTyped(stored), held);
+            MissingColumns.KeepInitialized(before, stored, held);
         }
 
         var wanted = Overlay(stored, before, after, WarnOfLoss);
@@ -43,8 +51,10 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
         // the row again and assigns the same values, and neither would a compare-and-swap.
         var full = isInPlace && options.Idempotency.IsGiven ? MergePatch.Full(changed, type) : null;
         var patch = full ?? MergePatch.Between(stored, wanted);
-        var required = await FindRemovedAsync(patch, full ?? wanted, options, cancellation);
-        var isPatchEnough = required is null && (options.Idempotency.IsGiven || IsExact(patch, stored, wanted));
+        var required = await FindRemovedRequiredAsync(patch, full ?? wanted, options, cancellation);
+        var isPatchEnough =
+            required is null
+            && (options.Idempotency.IsGiven || MergePatchLimits.IsExact(patch, stored, wanted, new(type), AsTyped));
         var result = isPatchEnough
             ? null
             : await ReplaceAsync(
@@ -57,74 +67,24 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
         result ??= await rows.PatchAsync(read.Key, MergePatch.Bytes(patch), options, cancellation);
         if (baseline is not null && result is PutResult.Written or PutResult.Accepted)
         {
-            // Only the columns that the row's own object shares with the stored value move on.
+            // The next patch is relative to this one. For a copy, that holds only in the columns in which the read
+            // object has the written value too.
             baseline.Advance(
                 options.Idempotency,
-                MergePatch.Bytes(Overlay(stored, Shared(before), Shared(after))),
+                MergePatch.Bytes(Overlay(stored, AlsoInHeld(before), AlsoInHeld(after))),
                 MergePatch.Bytes(Overlay(Parse(baseline.Written), before, after))
             );
         }
 
         return result;
 
-        JsonObject Shared(JsonObject columns) =>
+        JsonObject AlsoInHeld(JsonObject columns) =>
             new(
                 columns
                     .Where(column => JsonNode.DeepEquals(held[column.Key], after[column.Key]))
                     .Select(static column => KeyValuePair.Create(column.Key, column.Value?.DeepClone()))
             );
     }
-
-    private static HashSet<string> NamesOf(JsonObject row) =>
-        row.Select(static column => column.Key).ToHashSet(StringComparer.OrdinalIgnoreCase);
-
-    /// <summary>
-    /// The caller may have assigned a missing column its default, which leaves no trace in the object. So each such
-    /// column counts as changed. Returns whether any had a default.
-    /// </summary>
-    private static bool AssumeAssigned(JsonObject before, JsonObject stored, JsonObject after)
-    {
-        var (names, hadDefaults) = (NamesOf(stored), false);
-        foreach (var (name, _) in after.Where(column => column.Value is not null && !names.Contains(column.Key)))
-        {
-            hadDefaults |= before[name] is not null;
-            _ = before.Remove(name);
-        }
-
-        return hadDefaults;
-    }
-
-    /// <summary>
-    /// A coarse clock gives two readings in a row the same value. So a missing column that any initializer fills counts
-    /// as changed only if the copy differs from the held object.
-    /// </summary>
-    private static void KeepInitialized(JsonObject before, JsonObject stored, JsonObject held)
-    {
-        var names = NamesOf(stored);
-        foreach (var (name, value) in before.Where(column => !names.Contains(column.Key)).ToList())
-        {
-            if (value is JsonValue && value.ToJsonString() is not ("0" or "false" or "\"\""))
-            {
-                before[name] = held[name]?.DeepClone();
-            }
-        }
-    }
-
-    /// <summary>The required properties that a patch sets to null, each with the object that has it.</summary>
-    private static IEnumerable<(JsonObject Parent, string Name)> RequiredNulls(
-        JsonNode? patch,
-        JsonNode? wanted,
-        JsonShape shape
-    ) =>
-        (patch, wanted) is (JsonObject changes, JsonObject fields)
-            ? changes.SelectMany(one =>
-                one.Value is null
-                && fields.ContainsKey(one.Key)
-                && shape.Property(fields, one.Key) is { IsRequired: true }
-                    ? [(changes, one.Key)]
-                    : RequiredNulls(one.Value, fields[one.Key], shape.Field(fields, one.Key))
-            )
-            : [];
 
     /// <summary>Has the form of a node's rejection of a patch, which callers already handle.</summary>
     private static RaftClusterException Rejection(string required) =>
@@ -143,52 +103,6 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
 
     private static JsonObject Parse(ReadOnlyMemory<byte> json) => JsonNode.Parse(json.Span)!.AsObject();
 
-    /// <summary>Removes the members that a patch sets to null, as a node does. Returns how many there were.</summary>
-    private static int RemoveNulls(JsonNode? patch, JsonNode? value) =>
-        (patch, value) is (JsonObject changes, JsonObject members)
-            ? changes.Sum(change =>
-                change.Value is null && members.Remove(change.Key) ? 1 : RemoveNulls(change.Value, members[change.Key])
-            )
-            : 0;
-
-    /// <summary>
-    /// An initializer such as <c>Guid.NewGuid()</c> gives a missing member another value at each reading. That is no
-    /// change by the caller, so the first reading takes the held value wherever the second differs.
-    /// </summary>
-    private static void KeepGenerated(JsonNode? first, JsonNode? second, JsonNode? held)
-    {
-        if ((first, second, held) is (JsonArray elements, JsonArray secondElements, JsonArray heldElements))
-        {
-            foreach (var (element, secondElement, heldElement) in elements.Zip(secondElements, heldElements))
-            {
-                KeepGenerated(element, secondElement, heldElement);
-            }
-        }
-        else if ((first, second, held) is (JsonObject members, JsonObject secondMembers, JsonObject heldMembers))
-        {
-            foreach (var (name, value) in members.ToList())
-            {
-                if (value is JsonValue && !JsonNode.DeepEquals(value, secondMembers[name]))
-                {
-                    members[name] = heldMembers[name]?.DeepClone();
-                }
-                else
-                {
-                    KeepGenerated(value, secondMembers[name], heldMembers[name]);
-                }
-            }
-        }
-    }
-
-    /// <summary>A merge patch appends new fields, but most readers need the discriminator first.</summary>
-    private static bool AddsDiscriminator(JsonNode? stored, JsonNode? wanted, JsonShape shape) =>
-        (stored, wanted) is (JsonObject old, JsonObject fields)
-        && fields.Any(one =>
-            old.TryGetPropertyValue(one.Key, out var value)
-                ? AddsDiscriminator(value, one.Value, shape.Field(fields, one.Key))
-                : one.Key == shape.Type?.PolymorphismOptions?.TypeDiscriminatorPropertyName
-        );
-
     private JsonObject Overlay(JsonObject stored, JsonObject before, JsonObject after, Action<string>? onLoss = null) =>
         RowOverlay.Apply(stored, before, after, new(type), onLoss);
 
@@ -196,43 +110,15 @@ internal sealed class TypedPatch<T>(TableClient rows, JsonTypeInfo<T> type, Json
 
     private JsonObject AsTyped(JsonObject row) => MergePatch.Object(TypedJson.Read(MergePatch.Bytes(row), type)!, type);
 
-    /// <summary>Whether the patched row reads as the wanted one.</summary>
-    private bool IsExact(JsonObject patch, JsonObject stored, JsonObject wanted) =>
-        !LosesNull(patch, wanted) && !AddsDiscriminator(stored, wanted, new(type));
-
-    /// <summary>
-    /// A merge patch can't store a null inside a column. That matters if the type reads a missing member as something
-    /// else, as a dictionary does.
-    /// </summary>
-    private bool LosesNull(JsonObject patch, JsonObject wanted)
-    {
-        var patched = wanted.DeepClone().AsObject();
-        if (patch.Sum(column => RemoveNulls(column.Value, patched[column.Key])) == 0)
-        {
-            return false;
-        }
-
-        try
-        {
-            var (found, expected) = (AsTyped(patched), AsTyped(wanted));
-            return !patch.All(column => JsonNode.DeepEquals(found[column.Key], expected[column.Key]));
-        }
-        catch (JsonException)
-        {
-            // The type requires the member.
-            return true;
-        }
-    }
-
     /// <summary>A required property that a merge patch would remove, which makes the row unreadable.</summary>
-    private async Task<string?> FindRemovedAsync(
+    private async Task<string?> FindRemovedRequiredAsync(
         JsonObject patch,
         JsonObject wanted,
         WriteOptions options,
         CancellationToken cancellation
     )
     {
-        var nulls = RequiredNulls(patch, wanted, new(type)).ToList();
+        var nulls = MergePatchLimits.RequiredNulls(patch, wanted, new(type)).ToList();
         if (nulls.Exists(one => one.Parent == patch) && await HasColumnsAsync(options, cancellation))
         {
             // A declared column keeps its null.

@@ -5,9 +5,14 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// One typed read-modify-write. It carries the change over to the stored JSON, and <see cref="AbsentFields"/> decides
-/// which other fields the row needs.
+/// One typed read-modify-write. The stored row may have fields that the type lacks, or lack some that it has, so the
+/// changed object is not simply serialized. <see cref="RowOverlay"/> applies only the change to the stored JSON, and
+/// <see cref="AbsentFields"/> adds the fields without which the row would not read back as the caller's value.
 /// </summary>
+/// <remarks>
+/// Each attempt calls <see cref="Compute"/>, which sets the fields of this class, and then <see cref="PutAsync"/>. With
+/// <c>mayDecline</c>, nothing is written if <c>change</c> returns null or changes nothing.
+/// </remarks>
 internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Func<T?, T?> change, bool mayDecline)
 {
     // The columns to leave out if the table rejects them: it may lack them, or have a default in place of a null.
@@ -15,7 +20,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
     private JsonObject _row = [];
 
     // Whether the node may fill in a column, so that only a read tells what was stored.
-    private bool _takesDefault;
+    private bool _mayGetDefault;
     private T? _changed;
 
     internal async Task<Row<T>?> RunAsync(string key, WriteOptions? options, CancellationToken cancellation)
@@ -35,13 +40,13 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
             return null;
         }
 
-        if (_takesDefault)
+        if (_mayGetDefault)
         {
             var omitted = OmittedValues.In(rows.Name, _changed!, type, MergePatch.Bytes(_row));
             await rows.WarnOfDefaultsAsync(omitted, options, cancellation);
         }
 
-        var stored = _takesDefault ? await ReadBackAsync(written, options, cancellation) : null;
+        var stored = _mayGetDefault ? await ReadBackAsync(written, options, cancellation) : null;
         written = written with { Value = stored?.Value ?? MergePatch.Bytes(_row) };
         try
         {
@@ -79,7 +84,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
 
         if (read is null)
         {
-            return Create(changed!, after) ? MergePatch.Bytes(_row) : json;
+            return BuildNewRow(changed!, after) ? MergePatch.Bytes(_row) : json;
         }
 
         if (mayDecline && JsonNode.DeepEquals(before, after))
@@ -87,10 +92,22 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
             return null;
         }
 
+        BuildChangedRow(JsonNode.Parse(read.Value.Span)!.AsObject(), before, after, changed!, options);
+        return MergePatch.Bytes(_row);
+    }
+
+    private void BuildChangedRow(
+        JsonObject stored,
+        JsonObject before,
+        JsonObject after,
+        T changed,
+        WriteOptions options
+    )
+    {
+        // Unlike "after", "wanted" also has the nulls and defaults that the serializer omits.
         var shape = new JsonShape(type);
-        var stored = JsonNode.Parse(read.Value.Span)!.AsObject();
-        var wanted = TypedJson.Columns(changed!, type, before);
-        var row = RowOverlay.Apply(stored, before, after, shape, path => ReportLoss(path, options));
+        var wanted = TypedJson.Columns(changed, type, before);
+        var row = RowOverlay.Apply(stored, before, after, shape, path => OnUnknownFieldErased(path, options));
         var columns = wanted
             .Select(static one => one.Key)
             .Where(name => shape.Property(wanted, name) is not null)
@@ -110,15 +127,15 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
             }
         }
 
+        // Add as few absent fields as possible, or else all that may be needed.
         var lenient = TypedJson.Lenient(type);
         _row =
             AbsentFields.Keep(row, new(stored, before, after), wanted, one => ReadAs(one, lenient, before), shape)
             ?? Complete(row, wanted, TryReadAsType(row, before));
-        _takesDefault = stored.Any(column => !_row.ContainsKey(column.Key));
-        return MergePatch.Bytes(_row);
+        _mayGetDefault = stored.Any(column => !_row.ContainsKey(column.Key));
     }
 
-    private void ReportLoss(string path, WriteOptions options)
+    private void OnUnknownFieldErased(string path, WriteOptions options)
     {
         if (options.ProtectUnknownFields)
         {
@@ -136,13 +153,13 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
     /// is required, or differs from the type's own initializer, was chosen by the caller, so it is stored.
     /// </summary>
     /// <returns>Whether the row has more than the serializer wrote.</returns>
-    private bool Create(T value, JsonObject serialized)
+    private bool BuildNewRow(T value, JsonObject serialized)
     {
         // If the type can't read its own JSON, this throws before anything is written.
         var found = TryReadAsType(serialized, []) ?? ReadAs(serialized, TypedJson.Lenient(type), []);
         _row = Complete(serialized.DeepClone().AsObject(), TypedJson.Columns(value, type, []), found);
         _optional = [.. _row.Select(static column => column.Key).Where(name => !serialized.ContainsKey(name))];
-        _takesDefault =
+        _mayGetDefault =
             type.PolymorphismOptions is not null || type.Properties.Any(one => !serialized.ContainsKey(one.Name));
         return !JsonNode.DeepEquals(_row, serialized);
     }
@@ -169,6 +186,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
         }
     }
 
+    /// <summary>Writes the row, and repeats that without each optional column that the table rejects.</summary>
     private async Task<PutResult> PutAsync(
         string key,
         ReadOnlyMemory<byte> json,
@@ -186,7 +204,7 @@ internal sealed class TypedUpdate<T>(TableClient rows, JsonTypeInfo<T> type, Fun
                 when (rejected.Problem is { Status: 400, Field: { } name } && _optional.Contains(name))
             {
                 _ = _optional.Remove(name);
-                _takesDefault |= _row[name] is null;
+                _mayGetDefault |= _row[name] is null;
                 _ = _row.Remove(name);
                 json = MergePatch.Bytes(_row);
             }

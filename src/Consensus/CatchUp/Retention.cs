@@ -6,9 +6,9 @@ using RaftCluster.Node.Consensus.Snapshots;
 namespace RaftCluster.Node.Consensus.CatchUp;
 
 /// <summary>
-/// Decides how much of this node's disk others may hold: the log for lagging members, and copies of the rows for
-/// snapshots and backups. A holder keeps what it needs while it responds and gains, up to a share of the room, which is
-/// the space that is left until the disk is low. So no holder can stop writes.
+/// Limits the disk space that this node retains for others: the log for lagging members, and copies of the rows for
+/// snapshots and backups. A member keeps its part of the log while it responds and is catching up. Each may use only a
+/// share of the space that is left until the disk is low, so none of them can stop writes.
 /// </summary>
 internal sealed partial class Retention(
     IRaftLog log,
@@ -24,14 +24,14 @@ internal sealed partial class Retention(
     private const double BackupShare = VoterShare;
 
     // A snapshot is costly to repeat, so the log after it outlasts a broken connection or a restart.
-    private static readonly TimeSpan _silenceAfterSnapshot = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan _graceAfterSnapshot = TimeSpan.FromMinutes(1);
 
     // Writes come in bursts, so lags are compared only this far apart.
     private static readonly TimeSpan _trendInterval = TimeSpan.FromMinutes(1);
 
     private Dictionary<PeerMember, Trend> _trends = [];
 
-    /// <summary>Ends what holds too much, and returns the first entry that the log must keep.</summary>
+    /// <summary>Ends transfers that retain too much, and returns the first entry that the log must keep.</summary>
     /// <param name="keptAnyway">The first entry that this node keeps when nobody holds anything.</param>
     public long Enforce(long keptAnyway)
     {
@@ -53,20 +53,28 @@ internal sealed partial class Retention(
                 continue;
             }
 
-            var (votes, match, sent) = (peers.Voters.Contains(peer), stream.Match, sender.IndexIn(stream.Term));
-            sender.Yields = isSendingToVoter && !votes;
+            // A voter's snapshot has priority over those of the other members.
+            var isVoter = peers.Voters.Contains(peer);
+            sender.Yields = isSendingToVoter && !isVoter;
+
+            // The member needs the log after its last entry, or after the snapshot that it is being sent.
+            var (match, snapshotIndex) = (stream.Match, sender.IndexIn(stream.Term));
+            var needed = Math.Max(match, snapshotIndex) + 1;
+
+            // It stays listed as too slow until it needs no extra log.
             var isTooSlow = options.Measures.TooSlowMembers.Contains(peer.Member.Id) && match + 1 < keptAnyway;
-            var needed = Math.Max(match, sent) + 1;
-            if (needed < keptAnyway && needed >= log.FirstIndex && Responds(peer, hadSnapshot: sent > 0))
+            if (needed < keptAnyway && needed >= log.FirstIndex && Responds(peer, hadSnapshot: snapshotIndex > 0))
             {
                 var lag = log.BytesFrom(needed);
-                var held = lag - log.BytesFrom(keptAnyway) + copies.BytesHeldBy(sender.Copy);
-                var trend = trends[peer] = Follow(match < sent ? null : _trends.GetValueOrDefault(peer), lag);
+                var retained = lag - log.BytesFrom(keptAnyway) + copies.BytesHeldBy(sender.Copy);
+                var trend = trends[peer] = UpdateTrend(
+                    match < snapshotIndex ? null : _trends.GetValueOrDefault(peer),
+                    lag
+                );
 
-                // A member that falls further behind is better served by a snapshot, once that is the shorter way.
-                if (
-                    Fits(held, votes ? VoterShare : LearnerShare, space) && !(trend.IsLosing && lag > copies.RowBytes())
-                )
+                // A member that falls further behind is better served by a snapshot, once that is smaller than its lag.
+                var fits = Fits(retained, isVoter ? VoterShare : LearnerShare, space);
+                if (fits && !(trend.IsFallingBehind && lag > copies.RowBytes()))
                 {
                     first = Math.Min(first, needed);
                 }
@@ -75,7 +83,7 @@ internal sealed partial class Retention(
                     sender.Abandon();
                     if (!isTooSlow)
                     {
-                        Log.TooSlow(logger, peer.Member.Id, held);
+                        Log.TooSlow(logger, peer.Member.Id, retained);
                     }
 
                     isTooSlow = true;
@@ -89,25 +97,27 @@ internal sealed partial class Retention(
         }
 
         (_trends, options.Measures.TooSlowMembers) = (trends, tooSlow);
-        copies.RevokeUnless(held => Fits(held, BackupShare, space));
+        copies.RevokeUnless(retained => Fits(retained, BackupShare, space));
         return first;
     }
 
     // A little is always allowed, or a node with a low disk could neither be backed up nor fill its replacement.
-    private static bool Fits(long held, double share, DiskSpace? space) =>
-        space is null || held <= space.Margin || held <= share * (held + space.Free - space.Reserve - space.Working);
+    private static bool Fits(long retained, double share, DiskSpace? space) =>
+        space is null
+        || retained <= space.Margin
+        || retained <= share * (retained + space.Free - space.Reserve - space.Working);
 
     private static bool Responds(PeerMember peer, bool hadSnapshot) =>
         peer.Status == ClusterMemberStatus.Available
         || peer.Snapshots!.Progress is not null
-        || (hadSnapshot && peer.LastContact < _silenceAfterSnapshot);
+        || (hadSnapshot && peer.LastContact < _graceAfterSnapshot);
 
-    private Trend Follow(Trend? last, long lag) =>
+    private Trend UpdateTrend(Trend? last, long lag) =>
         last is null || time.GetElapsedTime(last.At) >= _trendInterval
-            ? new Trend(lag, time.GetTimestamp(), IsLosing: lag >= last?.Lag)
+            ? new Trend(lag, time.GetTimestamp(), IsFallingBehind: lag >= last?.Lag)
             : last;
 
-    private sealed record Trend(long Lag, long At, bool IsLosing);
+    private sealed record Trend(long Lag, long At, bool IsFallingBehind);
 
     private static partial class Log
     {

@@ -16,11 +16,15 @@ internal sealed partial class MembershipRules
             return takeover;
         }
 
+        // The name is taken. That is fine for a repeated request, and for a read replica, which may be replaced below.
         switch (view.Current.Find(joining.Id))
         {
-            case { } same when same.Member == joining.Member && same.IsReplica == joining.IsReplica:
-                var repeated = WithStorablePromotion(view, WithPromotionOf(same, PromotionSource(same, joining)));
-                return repeated == same
+            case { } existing when existing.Member == joining.Member && existing.IsReplica == joining.IsReplica:
+                var repeated = WithStorablePromotion(
+                    view,
+                    WithPromotionOf(existing, WhosePromotionWins(existing, joining))
+                );
+                return repeated == existing
                     ? new MembershipDecision.Nothing()
                     : new MembershipDecision.Propose(view.Current.With(repeated));
             case { IsReplica: false } when joining.IsReplica:
@@ -43,6 +47,7 @@ internal sealed partial class MembershipRules
                 );
         }
 
+        // Remove the members that the node replaces: dead read replicas, and its own placeholder.
         var remaining = view.Current;
         foreach (var member in view.Current.Members)
         {
@@ -62,7 +67,7 @@ internal sealed partial class MembershipRules
             else if (UnstartedMember.Is(member) && member.Member.Peer.Equals(joining.Member.Peer))
             {
                 remaining = remaining.Without(member.Id);
-                joining = WithPromotionOf(joining, PromotionSource(member, joining)) with
+                joining = WithPromotionOf(joining, WhosePromotionWins(member, joining)) with
                 {
                     AssignedPriority = member.AssignedPriority,
                 };
@@ -73,15 +78,16 @@ internal sealed partial class MembershipRules
         return CheckAddresses(view, joining) ?? DecideWithinLimit(view, WithStorablePromotion(view, joining));
     }
 
-    /// <summary>A stated <c>auto</c> gives way only to another stated promotion, and not to the node's.</summary>
-    private static ConfiguredMember PromotionSource(ConfiguredMember added, ConfiguredMember joining) =>
-        joining.IsReplica
-        || (
-            added is { IsVoter: false, Promotion: Promotion.Auto }
-            && (joining.IsPromotionAssigned || !added.IsPromotionAssigned)
-        )
-            ? joining
-            : added;
+    /// <summary>
+    /// Chooses between the promotion that a member was added with, and the joining node's. The node's replaces only a
+    /// learner's <c>auto</c>. If an operator has assigned that <c>auto</c>, the new one must be assigned too.
+    /// </summary>
+    private static ConfiguredMember WhosePromotionWins(ConfiguredMember added, ConfiguredMember joining)
+    {
+        var isAuto = added is { IsVoter: false, Promotion: Promotion.Auto };
+        var mayReplace = isAuto && (joining.IsPromotionAssigned || !added.IsPromotionAssigned);
+        return joining.IsReplica || mayReplace ? joining : added;
+    }
 
     private static ConfiguredMember WithPromotionOf(ConfiguredMember member, ConfiguredMember source) =>
         member with
@@ -92,8 +98,8 @@ internal sealed partial class MembershipRules
         };
 
     /// <summary>
-    /// Only a learner's <c>auto</c> needs the mark that it was stated. The mark never raises the state version, because
-    /// replacing a dead member must work during an upgrade, and must not rule out a rollback.
+    /// Clears the promotion flags, except on a learner with <c>auto</c> in a state version that can store them. They
+    /// must not raise that version, because replacing a dead member must work during an upgrade, and allow a rollback.
     /// </summary>
     private static ConfiguredMember WithStorablePromotion(MembershipView view, ConfiguredMember member) =>
         member is { IsVoter: false, Promotion: Promotion.Auto }
@@ -109,8 +115,8 @@ internal sealed partial class MembershipRules
             };
 
     /// <summary>
-    /// In a full cluster, the read replica with the longest silence gives way. To another replica it does so only if it
-    /// is dead, or the two would displace each other for ever.
+    /// Adds a member. A full cluster first removes the read replica that has been unresponsive longest. For another
+    /// read replica it removes only a dead one, or the two would displace each other for ever.
     /// </summary>
     private MembershipDecision DecideWithinLimit(MembershipView view, ConfiguredMember joining)
     {

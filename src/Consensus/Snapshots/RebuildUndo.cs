@@ -4,8 +4,9 @@ using RaftCluster.Node.Consensus.Log.Disk;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// Takes back a rebuild that no leader has served, so that a start checks the node's own files again. If no other
-/// member can lead, only an operator who puts the missing file back ends the wait.
+/// Cancels a rebuild that has received nothing yet, and restores the quarantined log and the previous rows. A node that
+/// finds a file corrupt or missing waits to be rebuilt by a leader. If no other member can lead, an operator puts that
+/// file back instead, and the next start must then check the node's own files again.
 /// </summary>
 /// <remarks>
 /// That is safe until the node has synced an entry of its new log, which removes the old log's
@@ -18,7 +19,7 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
     private string Log => Path.Combine(folders.Data, LogFolder.Name);
 
     /// <summary>The pointer to go back to; null if the rebuild can't be taken back.</summary>
-    private StorePointer? Former =>
+    private StorePointer? PreviousPointer =>
         folders is { Pointer: { Phase: RebuildPhase.CatchingUp, Index: 0 }, Incoming: null }
         && SyncMarker.Read(disk, folders.Data) is not null
         && SmallFile.Read(disk, Path.Combine(folders.Data, FileName)) is { } bytes
@@ -30,7 +31,7 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
     /// has open and writes to.
     /// </summary>
     public long FirstSequence =>
-        Former is not null && SyncMarker.Read(disk, folders.Data) is { } synced
+        PreviousPointer is not null && SyncMarker.Read(disk, folders.Data) is { } synced
             ? LogFolder.FirstOfNextLog(synced.Sequence)
             : 1;
 
@@ -38,8 +39,8 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
     /// Permits the undo, after corruption that each start finds again. Rows that have failed only while they were in
     /// use would open without an error, so they are never taken back.
     /// </summary>
-    public void Allow(StorePointer former) =>
-        SmallFile.Replace(disk, Path.Combine(folders.Data, FileName), former.Encode());
+    public void Allow(StorePointer previous) =>
+        SmallFile.Replace(disk, Path.Combine(folders.Data, FileName), previous.Encode());
 
     public void Forbid()
     {
@@ -53,18 +54,23 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
     /// <summary>Returns to the former rows and log, or resumes that after a crash.</summary>
     public bool TryRun()
     {
-        if (Former is not { } former || folders.Aside is not { HasVote: true, Folders.Count: <= 1 } || !IsLogWhole())
+        if (
+            PreviousPointer is not { } previous
+            || folders.Aside is not { HasVote: true, Folders.Count: <= 1 }
+            || !IsLogWhole()
+        )
         {
             return false;
         }
 
+        // Delete the new log's segments, and move the quarantined ones back.
         var first = FirstSequence;
         foreach (var number in LogFolder.Segments(disk, Log).Where(number => number >= first))
         {
             disk.Delete(Path.Combine(Log, LogFolder.SegmentName(number)));
         }
 
-        foreach (var (number, path) in FormerSegments().Where(segment => Path.GetDirectoryName(segment.Path) != Log))
+        foreach (var (number, path) in PreviousSegments().Where(segment => Path.GetDirectoryName(segment.Path) != Log))
         {
             disk.Rename(path, Path.Combine(Log, LogFolder.SegmentName(number)));
         }
@@ -72,7 +78,7 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
         disk.SyncFolder(Log);
         folders.Aside.Remove(onlyEmpty: false);
         folders.Remove(folders.Current);
-        folders.State.OnUndone(former);
+        folders.State.OnUndone(previous);
         Forbid();
         return true;
     }
@@ -83,7 +89,9 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
     /// </summary>
     public bool IsLogWhole()
     {
-        var segments = FormerSegments();
+        var segments = PreviousSegments();
+
+        // A segment's length is recorded in the next one's header, and the last one's in the sync marker.
         var headers = segments.ConvertAll(segment => LogFolder.HeaderOf(disk, segment.Path));
         var ends = headers
             .OfType<SegmentHeader>()
@@ -98,22 +106,22 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
             });
     }
 
-    /// <summary>A text that changes when one of the former files does; null if there is no way back to them.</summary>
+    /// <summary>A text that changes when one of the previous files does; null if they can't be restored.</summary>
     public string? ListFiles()
     {
-        if (Former is not { } former)
+        if (PreviousPointer is not { } previous)
         {
             return null;
         }
 
-        var rows = new DirectoryInfo(Path.Combine(folders.Data, former.Folder));
+        var rows = new DirectoryInfo(Path.Combine(folders.Data, previous.Folder));
         return LocalDisk.Guard(
             "listing",
             folders.Data,
             () =>
                 string.Join(
                     '\n',
-                    from file in FormerSegments()
+                    from file in PreviousSegments()
                         .Select(segment => new FileInfo(segment.Path))
                         .Concat(rows.Exists ? rows.GetFiles() : [])
                     orderby file.FullName
@@ -123,7 +131,7 @@ internal sealed class RebuildUndo(IDisk disk, StoreFolders folders)
     }
 
     /// <summary>The segments that were quarantined, and those that an operator has put back.</summary>
-    private List<(long Number, string Path)> FormerSegments()
+    private List<(long Number, string Path)> PreviousSegments()
     {
         var first = FirstSequence;
         return

@@ -5,10 +5,14 @@ using RaftCluster.StateMachine.Locks;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Moves guards between this site and one partner, and ends the holdings for the moving rows. It runs in the
-/// transaction that changes this site's role or stores the partner's offer, so no write gets in between. A site adds
-/// guards before it can write their rows, and drops some only while those rows move.
+/// Keeps locks safe in a failover between this site and one other, its partner. A guard is a key prefix that only a
+/// lock's holder may write, with that lock's fence (fencing token). When rows move, this class copies their guards from
+/// the partner's offer (<see cref="Handover"/>), releases their locks, and makes the old fences invalid.
 /// </summary>
+/// <remarks>
+/// It runs in the transaction that changes this site's role or stores the partner's offer, so no write gets in between.
+/// A site adds guards before it can write their rows, and drops some only while those rows move.
+/// </remarks>
 internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables shared, Guards index, string partner)
 {
     /// <summary>New fences begin this far above the partner's, in case its clock is ahead.</summary>
@@ -21,7 +25,7 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
 
     private string? Self => shared.LocalSiteName;
 
-    private List<NamedGuard> Own =>
+    private List<NamedGuard> LocalGuards =>
         field ??= [
             .. index
                 .ByLock.SelectMany(static one => one.Value.Select(guard => new NamedGuard(one.Key, guard)))
@@ -42,22 +46,24 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         ReadOnlySpan<byte> key = row.Id.Key;
         if (key.StartsWith(Handover.OfferPrefix))
         {
+            // A site's offer has changed. It may also relay the guards of sites that this one took over by force.
             var site = Encoding.UTF8.GetString(key[Handover.OfferPrefix.Length..]);
             var before = row.Before.Exists ? Handover.Read(rows.ValueBefore(row)) : Handover.None;
             foreach (var origin in shared.Roles.ForcedOut.Union([site]))
             {
                 var handover = new LockHandover(store, rows, shared, index, origin);
-                handover.Follow(shared.Roles, handover.FindLists(shared.Roles, (site, before)));
+                handover.AdoptNewGuards(shared.Roles, handover.FindPartnerGuards(shared.Roles, (site, before)));
             }
         }
         else if (key.SequenceEqual(SharedRows.FailoversKey))
         {
+            // The phases of the failovers have changed.
             var (before, after) = (shared.Roles, new FailoverRoles(new(row.Value.Span), shared.LocalSiteName));
             foreach (
                 var site in before.Partners.Union(after.Partners).Where(one => before.With(one) != after.With(one))
             )
             {
-                new LockHandover(store, rows, shared, index, site).Switch(before, after, leaderTime);
+                new LockHandover(store, rows, shared, index, site).ChangeRole(before, after, leaderTime);
             }
 
             // Forcing a planned failover that is stuck changes no role.
@@ -68,7 +74,7 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
             )
             {
                 var handover = new LockHandover(store, rows, shared, index, lost);
-                handover.Follow(after, handover.FindLists(before));
+                handover.AdoptNewGuards(after, handover.FindPartnerGuards(before));
             }
         }
     }
@@ -114,7 +120,7 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
 
     /// <summary>The partner's guards. After a forced failover, third sites may have a newer list.</summary>
     /// <param name="earlier">An offer to use in place of that site's current one.</param>
-    private List<GuardList> FindLists(FailoverRoles roles, (string Site, Handover Offer)? earlier = null)
+    private List<GuardList> FindPartnerGuards(FailoverRoles roles, (string Site, Handover Offer)? earlier = null)
     {
         IEnumerable<string> senders = roles.ForcedOut.Contains(partner) ? shared.Sites.Union([partner]) : [partner];
         return GuardList.Newest(
@@ -128,7 +134,7 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
     }
 
     /// <summary>Adopts only new guards, because clients may have dropped earlier ones here.</summary>
-    private void Follow(FailoverRoles roles, List<GuardList> earlier)
+    private void AdoptNewGuards(FailoverRoles roles, List<GuardList> earlier)
     {
         var role = roles.With(partner);
         if (role is not (FailoverRole.Taking or FailoverRole.Active or FailoverRole.Resuming))
@@ -136,12 +142,12 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
             return;
         }
 
-        var lists = FindLists(roles);
+        var lists = FindPartnerGuards(roles);
         var (before, after) = (GuardsOf(earlier), GuardsOf(lists));
         Add(roles, after.Except(before).Except(_offer.Kept));
 
         // Once this site grants the locks, its own clients may rely on a guard that the partner has dropped.
-        if (role == FailoverRole.Taking && Handover.Fit(Own).Length == Own.Count)
+        if (role == FailoverRole.Taking && Handover.Fit(LocalGuards).Length == LocalGuards.Count)
         {
             var complete = lists.SelectMany(static list => list.Tables).ToHashSet();
             foreach (var history in lists.GroupBy(static list => list.History))
@@ -150,20 +156,28 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
             }
 
             var kept = shared.Handovers.GetValueOrDefault(partner, Handover.None).Kept;
-            Drop(Own.Intersect(before).Except(after).Except(kept).Where(one => complete.Contains(one.Guard.Table)));
+            Drop(
+                LocalGuards
+                    .Intersect(before)
+                    .Except(after)
+                    .Except(kept)
+                    .Where(one => complete.Contains(one.Guard.Table))
+            );
         }
     }
 
-    private void Switch(FailoverRoles before, FailoverRoles after, long leaderTime)
+    private void ChangeRole(FailoverRoles before, FailoverRoles after, long leaderTime)
     {
         var (was, role) = (before.With(partner), after.With(partner));
         var state = shared.Handovers.GetValueOrDefault(partner, Handover.None);
         var wasStandby = was is FailoverRole.Standby or FailoverRole.Resuming;
         var takesOver = role is FailoverRole.Taking or FailoverRole.Active;
-        var offered = GuardsOf(FindLists(after));
+        var offered = GuardsOf(FindPartnerGuards(after));
+
+        // 1. Copy the partner's guards, when this site takes over or stops being the standby.
         if (takesOver && was is not (FailoverRole.Taking or FailoverRole.Active))
         {
-            var earlier = Handover.Fit(Own.Where(one => IsHome(one, Self) != false));
+            var earlier = Handover.Fit(LocalGuards.Where(one => IsHome(one, Self) != false));
             state = state with { Since = rows.Time, Kept = was == FailoverRole.Giving ? state.Kept : earlier };
             Add(after, offered);
         }
@@ -172,17 +186,20 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
             Add(before, _offer.Guards.Except(_offer.Kept));
         }
 
-        EndHoldings(
-            Own.Concat(takesOver ? offered : [])
+        // 2. Release the locks that guard moving rows, and after a failback drop the guards that have gone back.
+        ReleaseLocks(
+            LocalGuards
+                .Concat(takesOver ? offered : [])
                 .Where(one => before.Moves(partner, shared, one.Guard) || after.Moves(partner, shared, one.Guard))
         );
 
         // A partner without a fence is below state version 9, and has adopted nothing.
         if (!after.Partners.Contains(partner) && _offer.MinFence > 0)
         {
-            Drop(FindLeftovers(was, state));
+            Drop(FindGuardsToDrop(was, state));
         }
 
+        // 3. Make all earlier fences invalid for the moved rows.
         if (wasStandby || role == FailoverRole.Active)
         {
             // Both sites count their own revisions, so an old fence or lease id of the partner could match a new one.
@@ -203,15 +220,17 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
     /// <summary>
     /// After a failback: the guards that have gone back, or that clients dropped while they were away.
     /// </summary>
-    private IEnumerable<NamedGuard> FindLeftovers(FailoverRole was, Handover state) =>
+    private IEnumerable<NamedGuard> FindGuardsToDrop(FailoverRole was, Handover state) =>
         was switch
         {
-            FailoverRole.Giving => Own.Intersect(_offer.Guards)
+            FailoverRole.Giving => LocalGuards
+                .Intersect(_offer.Guards)
                 .Except(state.Kept)
                 .Where(one => IsHome(one, Self) != true || IsHome(one, partner) == true),
-            FailoverRole.Resuming when !_offer.IsPartial && Handover.Fit(Own).Length == Own.Count => Own.Where(one =>
-                IsHome(one, Self) == false ? IsHome(one, partner) == true : !_offer.Guards.Contains(one)
-            ),
+            FailoverRole.Resuming when !_offer.IsPartial && Handover.Fit(LocalGuards).Length == LocalGuards.Count =>
+                LocalGuards.Where(one =>
+                    IsHome(one, Self) == false ? IsHome(one, partner) == true : !_offer.Guards.Contains(one)
+                ),
             _ => [],
         };
 
@@ -248,7 +267,7 @@ internal sealed class LockHandover(IRowChanges store, Overlay rows, SharedTables
         }
     }
 
-    private void EndHoldings(IEnumerable<NamedGuard> guards)
+    private void ReleaseLocks(IEnumerable<NamedGuard> guards)
     {
         foreach (var name in guards.Select(static one => one.Lock).Distinct())
         {

@@ -64,26 +64,9 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
         var old = hasBegun ? outgoing : knownFingerprints[0];
         foreach (var (node, report) in reports)
         {
-            if (report.Certificate is not { Names: not null, TrustedAuthorities: { } trusted })
+            if (FindObstacle(node, report.Certificate, knownFingerprints, old) is { } obstacle)
             {
-                return Rotation.Refusal($"{node} has no certificate, or runs a release before 0.5.0");
-            }
-
-            if (trusted.Except(knownFingerprints).Any())
-            {
-                return Rotation.Refusal(
-                    $"{node} trusts a CA that is not in {AuthorityFile}; the rotation would remove that CA from "
-                        + "the node"
-                );
-            }
-
-            // If a third CA has signed a node's certificate, this rotation would leave that CA valid.
-            if (report.Certificate.Authority != old && report.Certificate.Authority != knownFingerprints[0])
-            {
-                return Rotation.Refusal(
-                    $"the certificate of {node} was not issued by the first CA in {AuthorityFile}, which is the "
-                        + "one to replace"
-                );
+                return Rotation.Refusal(obstacle);
             }
         }
 
@@ -97,6 +80,7 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
             await File.WriteAllTextAsync(OutgoingFile, old + "\n", CancellationToken.None);
         }
 
+        // Both runs have all nodes trust the new CA, because the first may have been interrupted.
         CertificateFiles.AddAuthority(folder, hasBegun, CertCommand.AuthorityValidity, Now);
         var all = GlobalOptions.ReadAuthorities(AuthorityFile, rotation.Context.Terminal);
         var newFingerprint = FingerprintOf(all[0]);
@@ -122,6 +106,7 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
             return failure;
         }
 
+        // Only the second run replaces the nodes' certificates, and then withdraws the old CA.
         var remaining = string.Concat(
             all.Where(each => FingerprintOf(each) != old).Select(each => each.ExportCertificatePem() + "\n")
         );
@@ -163,6 +148,23 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
                 isPair
             );
     }
+
+    /// <summary>Why a node's certificate or trusted CAs rule out the rotation; null if they don't.</summary>
+    /// <remarks><c>known</c> has the fingerprints in <c>ca.crt</c>, and <c>old</c> is the one to replace.</remarks>
+    private string? FindObstacle(string node, CertificateInfo? certificate, List<string> known, string old) =>
+        certificate switch
+        {
+            not { Names: not null, TrustedAuthorities: not null } =>
+                $"{node} has no certificate, or runs a release before 0.5.0",
+            _ when certificate.TrustedAuthorities.Except(known).Any() =>
+                $"{node} trusts a CA that is not in {AuthorityFile}; the rotation would remove that CA from the node",
+
+            // If a third CA has signed a node's certificate, this rotation would leave that CA valid.
+            _ when certificate.Authority != old && certificate.Authority != known[0] =>
+                $"the certificate of {node} was not issued by the first CA in {AuthorityFile}, which is the "
+                    + "one to replace",
+            _ => null,
+        };
 
     /// <summary>Issues a node's certificate. It also replaces the old one in the folder, if that was kept.</summary>
     private void Issue(string node, IReadOnlyList<string> names, string files)

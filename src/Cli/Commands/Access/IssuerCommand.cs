@@ -96,7 +96,7 @@ internal static class IssuerCommand
         }
 
         var indented = new CliJson(new(CliJson.Readable.Options) { WriteIndented = !context.Json });
-        await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(issuer, indented.IssuerInfo));
+        await context.PrintJsonAsync(issuer, indented.IssuerInfo);
         return ExitCodes.Ok;
     }
 

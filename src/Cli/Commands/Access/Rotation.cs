@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 using RaftCluster.Shared;
 
@@ -196,9 +195,7 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
     }
 
     internal Task SayAsync(string name, string words) =>
-        context.Terminal.Out.WriteLineAsync(
-            context.Json ? JsonSerializer.Serialize(new RestartLine(name), CliJson.Readable.RestartLine) : words
-        );
+        context.PrintAsync(new RestartLine(name), CliJson.Readable.RestartLine, words);
 
     /// <summary>The failure of a run that has changed nothing.</summary>
     internal static Failure Refusal(string message) => new(ExitCodes.Usage, "usage", message, Hint: null);

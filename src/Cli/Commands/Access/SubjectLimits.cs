@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -63,9 +62,7 @@ internal static class SubjectLimits
             string.Create(CultureInfo.InvariantCulture, $"{limit.Key}={limit.Value}")
         );
         var text = limits.Count > 0 ? $"limits: {string.Join(' ', pairs)}" : "the limits of its issuer";
-        await context.Terminal.Out.WriteLineAsync(
-            context.Json ? JsonSerializer.Serialize(changed, CliJson.Readable.IssuerInfo) : text
-        );
+        await context.PrintAsync(changed, CliJson.Readable.IssuerInfo, text);
         return ExitCodes.Ok;
     }
 }

@@ -115,11 +115,7 @@ internal static class TokenCommand
                         Without = context.Parsed.GetValue(without),
                     };
                     var token = await client.Tokens.CreateAsync(tokenName, definition, context.Cancellation);
-                    await terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(new TokenLine(tokenName, token), CliJson.Default.TokenLine)
-                            : token
-                    );
+                    await context.PrintAsync(new TokenLine(tokenName, token), CliJson.Default.TokenLine, token);
                     if (isLive && !context.Json)
                     {
                         await terminal.Error.WriteLineAsync(
@@ -194,9 +190,7 @@ internal static class TokenCommand
                     {
                         if (context.Json)
                         {
-                            await terminal.Out.WriteLineAsync(
-                                JsonSerializer.Serialize(token, CliJson.Readable.TokenInfo)
-                            );
+                            await context.PrintJsonAsync(token, CliJson.Readable.TokenInfo);
                             continue;
                         }
 
@@ -276,10 +270,10 @@ internal static class TokenCommand
                         return context.Fail(ExitCodes.NotFound, "not-found", $"there is no token '{tokenName}'");
                     }
 
-                    await terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(token, CliJson.Readable.TokenInfo)
-                            : string.Join("; ", LimitOptions.Describe(token).DefaultIfEmpty("no limits"))
+                    await context.PrintAsync(
+                        token,
+                        CliJson.Readable.TokenInfo,
+                        string.Join("; ", LimitOptions.Describe(token).DefaultIfEmpty("no limits"))
                     );
                     return ExitCodes.Ok;
                 }

@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -18,10 +17,10 @@ internal static class WhoAmICommand
                 async (context, client) =>
                 {
                     var caller = await client.WhoAmIAsync(context.Cancellation);
-                    await terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(caller, CliJson.Readable.CallerIdentity)
-                            : string.Join('\n', LinesOf(caller).Select(static line => RowText.Printable(line)))
+                    await context.PrintAsync(
+                        caller,
+                        CliJson.Readable.CallerIdentity,
+                        string.Join('\n', LinesOf(caller).Select(static line => RowText.Printable(line)))
                     );
                     return ExitCodes.Ok;
                 }

@@ -30,21 +30,22 @@ internal static class BackupNodes
         var newest = statuses.MaxBy(one => (one.Revision, one.LastIndex));
 
         // A majority that has restarted on empty disks elects a leader, whom the node with the data does not follow.
-        var isUnled = leader is null || (newest is { Leader: null } && newest.Revision > leader.Revision);
+        var isLeaderMissingOrBehind =
+            leader is null || (newest is { Leader: null } && newest.Revision > leader.Revision);
 
         // If no node responded, keep retrying until the timeout.
-        var status = (isUnled ? newest : leader) ?? await client.GetStatusAsync(context.Cancellation);
+        var status = (isLeaderMissingOrBehind ? newest : leader) ?? await client.GetStatusAsync(context.Cancellation);
 
-        // Pass over the nodes that gave no status, unless the user named a node, or all were silent at that moment.
-        var chooses = statuses.Length > 0 && named is null;
+        // Skip unusable nodes, unless the user named a node, or none responded at that moment.
+        var maySkip = statuses.Length > 0 && named is null;
+        var needsBestCopy = isLocal && isLeaderMissingOrBehind;
         List<string> skipped = [];
-        foreach (var view in views.Where(view => chooses && view.Id is not null))
+        foreach (var view in views.Where(view => maySkip && view.Id is not null))
         {
             var reason = view.Status switch
             {
                 null => view.IsForeign ? "belongs to another cluster" : "does not respond",
-                { } own
-                    when isLocal && isUnled && (own.Revision, own.LastIndex) != (status.Revision, status.LastIndex) =>
+                { } own when needsBestCopy && (own.Revision, own.LastIndex) != (status.Revision, status.LastIndex) =>
                     $"has an older copy than {status.Node} (revision {own.Revision}, log entry {own.LastIndex})",
                 _ => null,
             };
@@ -67,18 +68,26 @@ internal static class BackupNodes
             await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id} {reason}, and is skipped");
         }
 
-        List<MemberInfo> members =
-        [
-            .. status
-                .Members.Where(member =>
-                    member.Url is not null && (named is null || member.Id == named) && !skipped.Contains(member.Id)
-                )
-                .OrderBy(member => RankOf(member, status.Leader?.Id))
-                .ThenBy(member => member.Lag ?? 0)
-                .ThenBy(member => member.Id, StringComparer.Ordinal),
-        ];
+        var usable = status.Members.Where(member =>
+            member.Url is not null && (named is null || member.Id == named) && !skipped.Contains(member.Id)
+        );
+        return (InOrderOfPreference(usable, status.Leader?.Id, views), null);
+    }
 
-        // Behind a mapped port or a tunnel, only the endpoint leads to its node.
+    private static List<MemberInfo> InOrderOfPreference(
+        IEnumerable<MemberInfo> usable,
+        string? leader,
+        IEnumerable<NodeView> views
+    )
+    {
+        var members = usable
+            .OrderBy(member => member.Id == leader)
+            .ThenBy(member => member.Id != leader && member.Role == "learner")
+            .ThenBy(member => member.Lag ?? 0)
+            .ThenBy(member => member.Id, StringComparer.Ordinal)
+            .ToList();
+
+        // Behind a mapped port or a tunnel, only the endpoint that the user gave leads to its node, so try that too.
         var throughEndpoints =
             from member in members
             join view in views on member.Id equals view.Status?.Node
@@ -87,16 +96,6 @@ internal static class BackupNodes
             {
                 Url = view.Url,
             };
-        return ([.. members, .. throughEndpoints], null);
-    }
-
-    private static int RankOf(MemberInfo member, string? leader)
-    {
-        if (member.Id == leader)
-        {
-            return 2;
-        }
-
-        return member.Role == "learner" ? 1 : 0;
+        return [.. members, .. throughEndpoints];
     }
 }

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -201,14 +200,7 @@ internal static class ConflictCommand
                     );
                     context.Outcome = Outcome.Applied;
                     var done = written is null ? "removed" : "written";
-                    await terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(
-                                new ResolvedLine(table, key, done),
-                                CliJson.Readable.ResolvedLine
-                            )
-                            : done
-                    );
+                    await context.PrintAsync(new ResolvedLine(table, key, done), CliJson.Readable.ResolvedLine, done);
                     return ExitCodes.Ok;
                 }
             )
@@ -223,7 +215,7 @@ internal static class ConflictCommand
     {
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(row, CliJson.Readable.RowConflict));
+            await context.PrintJsonAsync(row, CliJson.Readable.RowConflict);
             return;
         }
 

@@ -116,10 +116,10 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
 
     private async Task PrintResultAsync(RowConflict row, string result)
     {
-        await context.Terminal.Out.WriteLineAsync(
-            context.Json
-                ? JsonSerializer.Serialize(new ResolvedLine(table, row.Key, result), CliJson.Readable.ResolvedLine)
-                : $"{RowText.Escaped(row.Key)}\t{result}"
+        await context.PrintAsync(
+            new ResolvedLine(table, row.Key, result),
+            CliJson.Readable.ResolvedLine,
+            $"{RowText.Escaped(row.Key)}\t{result}"
         );
         await context.Terminal.Out.FlushAsync(context.Cancellation);
     }

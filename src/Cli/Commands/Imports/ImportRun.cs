@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Runtime.CompilerServices;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -388,7 +387,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 Expired: _expired > 0 ? _expired : null,
                 Repeated: _repeated > 0 ? _repeated : null
             );
-            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Default.ImportLine));
+            await context.PrintJsonAsync(line, CliJson.Default.ImportLine);
             return;
         }
 

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -150,12 +149,9 @@ internal static class ElectCommand
     private static Argument<string> Name() => new("name") { Description = "The election's name." };
 
     private static Task ShowAsync(CommandContext context, string election, ElectedLeader? leader) =>
-        context.Terminal.Out.WriteLineAsync(
-            context.Json
-                ? JsonSerializer.Serialize(
-                    new ElectedLine(election, leader?.Value, leader?.Revision),
-                    CliJson.Readable.ElectedLine
-                )
-                : RowText.ForDisplay(context.Terminal, leader?.Value ?? "")
+        context.PrintAsync(
+            new ElectedLine(election, leader?.Value, leader?.Revision),
+            CliJson.Readable.ElectedLine,
+            RowText.ForDisplay(context.Terminal, leader?.Value ?? "")
         );
 }

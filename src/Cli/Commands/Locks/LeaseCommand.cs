@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 
 namespace RaftCluster.Cli;
 
@@ -47,18 +46,15 @@ internal static class LeaseCommand
                         write.From(context),
                         context.Cancellation
                     );
-                    await terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(
-                                new LeaseLine(
-                                    grant.Id,
-                                    Found: true,
-                                    grant.TimeToLive.TotalMilliseconds,
-                                    Replayed: grant.Replayed ? true : null
-                                ),
-                                CliJson.Readable.LeaseLine
-                            )
-                            : grant.Id.ToString(CultureInfo.InvariantCulture)
+                    await context.PrintAsync(
+                        new LeaseLine(
+                            grant.Id,
+                            Found: true,
+                            grant.TimeToLive.TotalMilliseconds,
+                            Replayed: grant.Replayed ? true : null
+                        ),
+                        CliJson.Readable.LeaseLine,
+                        grant.Id.ToString(CultureInfo.InvariantCulture)
                     );
                     return ExitCodes.Ok;
                 }
@@ -103,9 +99,7 @@ internal static class LeaseCommand
                                 lease.Remaining.TotalMilliseconds,
                                 lease.Owner
                             );
-                            await terminal.Out.WriteLineAsync(
-                                JsonSerializer.Serialize(line, CliJson.Readable.LeaseLine)
-                            );
+                            await context.PrintJsonAsync(line, CliJson.Readable.LeaseLine);
                         }
                         else
                         {
@@ -147,7 +141,7 @@ internal static class LeaseCommand
                             lease.Owner,
                             [.. lease.Rows.Select(LeaseRowLine.Of)]
                         );
-                        await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.LeaseLine));
+                        await context.PrintJsonAsync(line, CliJson.Readable.LeaseLine);
                         return ExitCodes.Ok;
                     }
 
@@ -244,11 +238,7 @@ internal static class LeaseCommand
                         return await AbsentAsync(context, lease);
                     }
 
-                    await terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(new LeaseLine(lease, Found: true), CliJson.Readable.LeaseLine)
-                            : "revoked"
-                    );
+                    await context.PrintAsync(new LeaseLine(lease, Found: true), CliJson.Readable.LeaseLine, "revoked");
                     return ExitCodes.Ok;
                 }
             )
@@ -283,9 +273,7 @@ internal static class LeaseCommand
             );
         }
 
-        await context.Terminal.Out.WriteLineAsync(
-            JsonSerializer.Serialize(new LeaseLine(id, Found: false), CliJson.Readable.LeaseLine)
-        );
+        await context.PrintJsonAsync(new LeaseLine(id, Found: false), CliJson.Readable.LeaseLine);
         return ExitCodes.NotFound;
     }
 }

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -139,9 +138,7 @@ internal static class LockCommand
                     var isHeld = status?.Owner is not null;
                     if (context.Json)
                     {
-                        await terminal.Out.WriteLineAsync(
-                            JsonSerializer.Serialize(new LockLine(lockName, isHeld, status), CliJson.Readable.LockLine)
-                        );
+                        await context.PrintJsonAsync(new LockLine(lockName, isHeld, status), CliJson.Readable.LockLine);
                         return isHeld ? ExitCodes.Ok : ExitCodes.NotFound;
                     }
 
@@ -178,7 +175,7 @@ internal static class LockCommand
         {
             if (context.Json)
             {
-                await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(found, CliJson.Readable.ListedLock));
+                await context.PrintJsonAsync(found, CliJson.Readable.ListedLock);
                 continue;
             }
 
@@ -253,9 +250,7 @@ internal static class LockCommand
                     var released = await client.Locks.ReleaseAsync(lockName, release, context.Cancellation);
                     if (context.Json)
                     {
-                        await terminal.Out.WriteLineAsync(
-                            JsonSerializer.Serialize(new ReleaseLine(lockName, released), CliJson.Readable.ReleaseLine)
-                        );
+                        await context.PrintJsonAsync(new ReleaseLine(lockName, released), CliJson.Readable.ReleaseLine);
                         return released ? ExitCodes.Ok : ExitCodes.NotFound;
                     }
 

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -306,9 +305,7 @@ internal sealed class RollingRestart(
     }
 
     private Task ReportAsync(RestartLine line, string words) =>
-        context.Terminal.Out.WriteLineAsync(
-            context.Json ? JsonSerializer.Serialize(line, CliJson.Readable.RestartLine) : words
-        );
+        context.PrintAsync(line, CliJson.Readable.RestartLine, words);
 }
 
 internal sealed class RestartStoppedException(int exitCode, string message, string next = "") : Exception(message)

@@ -1,40 +1,16 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>
-/// <c>raftctl site check</c>, which a planned failover and a failback run too. It reads both sites as an administrator,
-/// because a link's token must not open another site's tokens and unshared tables.
-/// </summary>
+/// <summary><c>raftctl site check</c>: says whether this site could take over from another.</summary>
 internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
 {
-    private static readonly TimeSpan _poll = TimeSpan.FromMilliseconds(200);
-    private static readonly TimeSpan _linkTimeout = TimeSpan.FromSeconds(30);
-
-    private readonly Option<bool> _create = new("--create")
-    {
-        Description = "Copies the missing definitions, tokens and revocations. It copies no rows.",
-    };
-    private readonly Option<string[]> _ignore = new("--ignore")
-    {
-        Description =
-            "Ignores an object or a kind of object, named as in the check's output, such as subscription/mail, or "
-            + "index. May be repeated. Ignoring a revocation or a restriction leaves that access open at one site.",
-        HelpName = "name",
-    };
-    private readonly Option<string[]> _urls = new("--their-endpoints")
-    {
-        Description = "The nodes of the other cluster, if the link's addresses can't be reached from here.",
-        HelpName = "urls",
-    };
-    private readonly Option<string?> _token = SiteAddCommand.TheirTokenFile();
-    private readonly Option<string?> _authorities = SiteAddCommand.TheirCa();
+    private readonly SiteChecker _checker = new(terminal, globals);
 
     internal Command Create(Argument<string> name)
     {
-        var command = WithOptions(
+        var command = _checker.WithOptions(
             new Command(
                 "check",
                 "Lists the tables, indexes, tokens, issuers and subscriptions of another site that this one "
@@ -55,19 +31,6 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
         return command;
     }
 
-    internal Command WithOptions(Command command)
-    {
-        Array.ForEach<Option>([_create, _ignore, _urls, _token, _authorities], command.Add);
-        _urls.Validators.Add(result =>
-        {
-            if (SiteAddCommand.ParseUrls(result.GetValueOrDefault<string[]>(), []) is { } invalid)
-            {
-                result.AddError($"'{invalid}' is not a valid node URL: use http://host:port");
-            }
-        });
-        return command;
-    }
-
     internal static int FailAsUnknown(CommandContext context, SiteList sites, string name) =>
         name == sites.Name
             ? context.Fail(
@@ -78,97 +41,6 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             )
             : context.Fail(ExitCodes.NotFound, "not-found", $"there is no site '{name}'");
 
-    internal RaftClusterClient Connect(CommandContext context, SiteInfo site)
-    {
-        var (parsed, urls) = (context.Parsed, new List<Uri>());
-        _ = SiteAddCommand.ParseUrls(parsed.GetValue(_urls) ?? [], urls);
-        return new(
-            globals.ClientOptions(
-                parsed,
-                terminal,
-                urls.Count > 0 ? SiteAddCommand.OtherSiteAt(urls, context) : new([.. site.Urls], context.Saved),
-                parsed.GetValue(_token),
-                parsed.GetValue(_authorities)
-            )
-        );
-    }
-
-    /// <summary>Compares this site with another, creates what was asked for, and prints a line for each gap.</summary>
-    /// <remarks><paramref name="target"/> is the one of the two sites that must have everything.</remarks>
-    /// <returns>The gaps left and whether more than rows can move, or why the other site can't be read.</returns>
-    internal async Task<(List<SiteGap> Open, bool HandsOver, Failure? Failure)> CompareAsync(
-        CommandContext context,
-        RaftClusterClient client,
-        string self,
-        SiteInfo site,
-        string target,
-        bool mayCreate
-    )
-    {
-        using var other = Connect(context, site);
-        SiteContents there;
-        try
-        {
-            var found = await other.Sites.ListAsync(context.Cancellation);
-            if (found.Name != site.Name || found.Lineage != (site.Lineage ?? found.Lineage))
-            {
-                return (
-                    [],
-                    false,
-                    new(
-                        ExitCodes.Rejected,
-                        "other-name",
-                        $"the cluster that responds at the address of {site.Name} is not that site",
-                        "Specify --their-endpoints."
-                    )
-                );
-            }
-
-            var (copier, source) = target == self ? (client, site.Name) : (other, self);
-            if (mayCreate && await AwaitCopiesAsync(context, copier, source) is { } why)
-            {
-                return (
-                    [],
-                    false,
-                    new(
-                        ExitCodes.Unavailable,
-                        "link-waits",
-                        $"{target} has not caught up: {why}",
-                        "Repeat the command."
-                    )
-                );
-            }
-
-            there = await SiteContents.ReadAsync(site.Name, other, context.Cancellation);
-        }
-        catch (RaftClusterException failed)
-        {
-            return (
-                [],
-                false,
-                SiteAddCommand.OfOtherSite(failed, site.Name, "of the link, or specify --their-endpoints")
-            );
-        }
-
-        var here = await SiteContents.ReadAsync(self, client, context.Cancellation);
-        here = await here.WithRevocationsAsync(there, context.Cancellation);
-        there = await there.WithRevocationsAsync(here, context.Cancellation);
-        var (from, to) = target == self ? (there, here) : (here, there);
-        var ignored = context.Parsed.GetValue(_ignore) ?? [];
-        var open = new List<SiteGap>();
-        foreach (var found in new SiteGaps(from, to, terminal.Time.GetUtcNow(), context.Cancellation).Find())
-        {
-            if (!ignored.Any(name => $"{found.Name}/".StartsWith($"{name}/", StringComparison.Ordinal)))
-            {
-                var gap = mayCreate && context.Parsed.GetValue(_create) ? await CreateAsync(found) : found;
-                await PrintAsync(context, gap);
-                open.AddRange(gap.IsOpen ? [gap] : []);
-            }
-        }
-
-        return (open, here.HandsOver && there.HandsOver, null);
-    }
-
     private async Task<int> RunAsync(CommandContext context, RaftClusterClient client, string name)
     {
         var sites = await client.Sites.ListAsync(context.Cancellation);
@@ -177,20 +49,14 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             return FailAsUnknown(context, sites, name);
         }
 
-        var (open, handsOver, failure) = await CompareAsync(
-            context,
-            client,
-            self,
-            site,
-            target: self,
-            mayCreate: context.Parsed.GetValue(_create)
-        );
-        if (failure is not null)
+        var mayCreate = _checker.IsCreateGiven(context);
+        var result = await _checker.CompareAsync(context, client, self, site, target: self, mayCreate);
+        if (result.Failure is { } failure)
         {
             return failure.Report(terminal, context.Json);
         }
 
-        if (open.Count > 0)
+        if (result.Open is { Count: > 0 } open)
         {
             return context.Fail(
                 ExitCodes.ReplicasDiffer,
@@ -205,14 +71,14 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
             return context.Fail(ExitCodes.Unavailable, "link-waits", $"the link to {name} is stalled: {why}");
         }
 
-        if (site.Copying is not null && await AwaitCopiesAsync(context, client, name) is { } stalled)
+        if (site.Copying is not null && await _checker.AwaitCopiesAsync(context, client, name) is { } stalled)
         {
             return context.Fail(ExitCodes.Unavailable, "link-waits", $"{self} has not caught up: {stalled}");
         }
 
         if (!context.Json)
         {
-            var verdict = handsOver
+            var verdict = result.HandsOver
                 ? $"{self} can take over from {name}"
                 : $"{self} can serve the rows of {name}, without its fences, revocations, expiry events and retries";
             await terminal.Out.WriteLineAsync($"{verdict}; {FailoverPlan.LagOf(site with { Copying = null })}");
@@ -220,62 +86,4 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
 
         return ExitCodes.Ok;
     }
-
-    /// <summary>
-    /// Waits until a site has copied the shared tables. A new cluster takes the rows of the lost one for its own
-    /// writes, so a subscription that began earlier would deliver them again.
-    /// </summary>
-    /// <returns>Why it gave up; null once the copies are complete.</returns>
-    private async Task<string?> AwaitCopiesAsync(CommandContext context, RaftClusterClient copier, string source)
-    {
-        var poller = new Poller(context, _poll, context.TimeoutOr(_linkTimeout));
-        string? said = null;
-        while (true)
-        {
-            var link = (await copier.Sites.ListAsync(context.Cancellation)).Items.FirstOrDefault(one =>
-                one.Name == source
-            );
-            var works = link is { Reason: null or "definition" };
-            if (link is null || (works && link.Copying is null))
-            {
-                return link is null ? $"it has no link to {source}" : null;
-            }
-
-            if (works)
-            {
-                poller.Restart();
-            }
-
-            if (link.Copying is { } table && table != said && !context.Json && !poller.HasExpired)
-            {
-                said = table;
-                await terminal.Error.WriteLineAsync($"raftctl: waiting for the copy of {table}");
-            }
-
-            if (!await poller.NextAsync())
-            {
-                return $"its link to {source} is stalled: {link.Waits}";
-            }
-        }
-    }
-
-    private static async Task<SiteGap> CreateAsync(SiteGap gap)
-    {
-        try
-        {
-            await (gap.Create?.Invoke() ?? Task.CompletedTask);
-            return gap.Create is null ? gap : gap with { State = SiteGap.Created };
-        }
-        catch (RaftClusterException failed)
-        {
-            return gap with { Detail = $"it can't be created: {failed.Message}", Create = null };
-        }
-    }
-
-    private Task PrintAsync(CommandContext context, SiteGap gap) =>
-        terminal.Out.WriteLineAsync(
-            context.Json
-                ? JsonSerializer.Serialize(gap, CliJson.Readable.SiteGap)
-                : RowText.Printable($"{gap.State, -7}  {gap.Name}{(gap.Detail is null ? "" : ": ")}{gap.Detail}")
-        );
 }

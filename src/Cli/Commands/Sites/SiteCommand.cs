@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -38,7 +37,7 @@ internal static class SiteCommand
                     var sites = await client.Sites.ListAsync(context.Cancellation);
                     if (context.Json)
                     {
-                        await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(sites, CliJson.Readable.SiteList));
+                        await context.PrintJsonAsync(sites, CliJson.Readable.SiteList);
                     }
                     else if (terminal.IsInteractive)
                     {

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -15,7 +14,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
     private static readonly TimeSpan _linkTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan _timeout = TimeSpan.FromMinutes(10);
 
-    private readonly SiteCheckCommand _check = new(terminal, globals);
+    private readonly SiteChecker _checker = new(terminal, globals);
     private readonly List<string> _lines = [];
     private readonly Option<bool> _yes = new("--yes")
     {
@@ -67,7 +66,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
                 (context, client) => action(context, client, context.Parsed.GetRequiredValue(name))
             )
         );
-        return _check.WithOptions(command);
+        return _checker.WithOptions(command);
     }
 
     private async Task<int> FailOverAsync(CommandContext context, RaftClusterClient client, string site)
@@ -120,7 +119,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
             }
 
             // An old site hands nothing over by itself.
-            using var other = _check.Connect(context, link);
+            using var other = _checker.Connect(context, link);
             foreach (var (table, prefix) in FailoverPlan.HomesOf(site, await SharedWithAsync(context, other, self)))
             {
                 await other.Sites.MoveHomeAsync(table, prefix, self, force: false, context.Cancellation);
@@ -216,8 +215,9 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         }
 
         var isReal = context.Parsed.GetValue(_yes);
-        var (open, _, failure) = await _check.CompareAsync(context, client, self, link, target, mayCreate: isReal);
-        if (failure is not null)
+        var result = await _checker.CompareAsync(context, client, self, link, target, mayCreate: isReal);
+        var open = result.Open;
+        if (result.Failure is { } failure)
         {
             return (failure with { Hint = $"{failure.Hint} Add --no-check to skip the check." }).Report(
                 terminal,
@@ -340,9 +340,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         await SayAsync(context, text);
         if (context.Json)
         {
-            await terminal.Out.WriteLineAsync(
-                JsonSerializer.Serialize(new FailoverLine(site, result, _lines), CliJson.Readable.FailoverLine)
-            );
+            await context.PrintJsonAsync(new FailoverLine(site, result, _lines), CliJson.Readable.FailoverLine);
         }
 
         return ExitCodes.Ok;

@@ -1,5 +1,4 @@
 using System.Text;
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using RaftCluster.Client;
@@ -40,7 +39,10 @@ internal sealed record SiteGap(string State, string Name, string? Detail = null)
     }
 }
 
-/// <summary>Finds what one site has and another lacks. A copy never replaces a definition.</summary>
+/// <summary>
+/// Finds what the source site has and the target site lacks. Each <c>Of</c> method compares one object or kind of
+/// objects, and returns null for no gap. A gap's <c>Create</c> never replaces an existing definition.
+/// </summary>
 internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTimeOffset now, CancellationToken stop)
 {
     /// <summary>These select a subscription's events. Its receiver and its timing may differ between regions.</summary>
@@ -53,15 +55,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         [
             .. source.Tables.Select(OfTable),
             .. source.Indexes.SelectMany(table => table.Select(index => OfIndex(table.Key, index))),
-            .. source.Revoked.Select(OfRevocation),
-            .. source.Tokens.Select(token => OfToken(token.Info, token.Exported)),
-            .. target
-                .Tokens.Select(static token => token.Info.Name)
-                .Except(source.Tokens.Select(static token => token.Info.Name))
-                .Where(name => !source.Revoked.Contains($"token/{name}"))
-                .Select(name => new SiteGap(SiteGap.Note, $"token/{name}", $"only {target.Name} accepts it")),
-            .. target.Tokens.SelectMany(static token => token.Info.Roles ?? []).Distinct().Select(OfRole),
-            .. source.Issuers.Select(OfIssuer),
+            .. new AccessGaps(source, target, now, stop).Find(),
             .. source.Subscriptions.Select(OfSubscription),
             .. source.Subscriptions.Select(OfDeadLetters),
             .. OfLocks(),
@@ -145,20 +139,21 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
                     + "version 9: run 'raftctl upgrade finish'"
             );
 
+    /// <summary>A failover moves the guards on shared tables, up to a limit. All others stay behind.</summary>
     private List<SiteGap> OfLocks()
     {
-        var (gaps, offered) = (new List<SiteGap>(), 0);
+        var (gaps, guardsSoFar) = (new List<SiteGap>(), 0);
         var all = source.GuardingLocks.SelectMany(one =>
             one.Guard.Where(guard => IsShared(guard.Table)).Select(guard => one.Name + guard.Prefix)
         );
-        var moving = GuardLimit.Fit(all, static text => text).Count;
+        var guardsThatFit = GuardLimit.Fit(all, static text => text).Count;
         var movesGuards = source.HandsOver && target.HandsOver;
         var guardsThere = target.GuardingLocks.ToDictionary(static one => one.Name, static one => one.Guard);
         foreach (var one in source.GuardingLocks)
         {
             var shared = one.Guard.Where(guard => IsShared(guard.Table)).ToList();
-            offered += shared.Count;
-            if (shared.Count > 0 && (!movesGuards || offered > moving))
+            guardsSoFar += shared.Count;
+            if (shared.Count > 0 && (!movesGuards || guardsSoFar > guardsThatFit))
             {
                 var why = movesGuards
                     ? $"a failover moves only {GuardLimit.MaxCount} lock guards, or {GuardLimit.MaxBytes >> 10} KiB: "
@@ -210,138 +205,6 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         subscription.Dead == 0
             ? null
             : new(SiteGap.Note, $"subscription/{subscription.Name}", $"its dead letters stay at {source.Name}");
-
-    /// <summary>
-    /// Only a secret's hash proves that both sites mean the same, so an operator removes anything else.
-    /// </summary>
-    private SiteGap? OfRevocation(string name)
-    {
-        var (token, exported) = target.Tokens.FirstOrDefault(one => name == $"token/{one.Info.Name}");
-        var gap = new SiteGap(SiteGap.Missing, $"revocation/{name}", $"{source.Name} has revoked it")
-        {
-            ConcernsSharedRows = true,
-        };
-        if (exported is null || SiteContents.SecretOf(exported) is null)
-        {
-            return gap with { Detail = $"{gap.Detail}: delete it at {target.Name} too" };
-        }
-
-        return token.Expires <= now
-            ? null
-            : gap with
-            {
-                Create = () => target.Client.Tokens.RevokeAsync(token.Name, stop),
-            };
-    }
-
-    private SiteGap NotRevived(string name) =>
-        new(
-            SiteGap.Differs,
-            name,
-            $"{target.Name} has revoked it, so it is not copied: revoke it at {source.Name} too"
-        );
-
-    private SiteGap? OfToken(TokenInfo token, string? exported)
-    {
-        // An expired token matters only if the target still accepts its secret.
-        var (other, existing) = target.Tokens.FirstOrDefault(one => one.Info.Name == token.Name);
-        var hasSameSecret =
-            exported is not null
-            && existing is not null
-            && SiteContents.SecretOf(existing) == SiteContents.SecretOf(exported);
-        if (exported is null || (token.Expires <= now && (!hasSameSecret || other.Expires <= now)))
-        {
-            return null;
-        }
-
-        var name = $"token/{token.Name}";
-        var isOfEtcd = token.Roles is not null || JsonNode.Parse(exported)!["salt"] is not null;
-
-        // A token that the source has replaced is revoked first, which makes room for its successor.
-        return (source.Revoked.Contains(name) ? null : existing) switch
-        {
-            _ when target.Revoked.Contains(name) => NotRevived(name),
-            null when isOfEtcd => new(
-                SiteGap.Missing,
-                name,
-                "a user of etcd's API can't be copied: add it with etcdctl"
-            ),
-            null => new(SiteGap.Missing, name)
-            {
-                Create = () => target.Client.Tokens.ImportAsync(token.Name, exported, stop),
-            },
-            _ when !hasSameSecret => new(
-                SiteGap.Differs,
-                name,
-                "it has a different secret at each site: revoke the outdated one, and have the other copied. Skip it "
-                    + "with --ignore only if each site is meant to have its own token of this name"
-            ),
-            _ when TextOf(other) != TextOf(token) => new(
-                SiteGap.Differs,
-                name,
-                "it has other rights or limits at each site: apply each restriction at both"
-            ),
-            // Each site salts a password by itself, so only equal hashes prove anything.
-            _ when HashOf(existing!) != HashOf(exported) => new(
-                SiteGap.Note,
-                name,
-                "its passwords can't be compared: if you have changed it at one site, change it at the other too"
-            ),
-            _ => null,
-        };
-
-        static string? HashOf(string row) => (string?)JsonNode.Parse(row)!["sha256"];
-
-        static string TextOf(TokenInfo one) =>
-            AccessText.Of(JsonSerializer.SerializeToElement(one with { Revision = 0 }, CliJson.Default.TokenInfo));
-    }
-
-    /// <summary>A role that the target lacks shows as a difference of its users.</summary>
-    private SiteGap? OfRole(string name) =>
-        source.Roles.TryGetValue(name, out var ours) && target.Roles.TryGetValue(name, out var theirs) && ours != theirs
-            ? new(
-                SiteGap.Differs,
-                $"role/{name}",
-                "it has other permissions at each site: apply each restriction at both"
-            )
-            : null;
-
-    private SiteGap? OfIssuer(IssuerInfo issuer)
-    {
-        var name = $"issuer/{issuer.Name}";
-        return target.Issuers.FirstOrDefault(one => one.Name == issuer.Name) switch
-        {
-            null when target.Revoked.Contains(name) => NotRevived(name),
-            null => new(SiteGap.Missing, name)
-            {
-                Create = () => target.Client.Issuers.DefineAsync(issuer.Name, issuer, stop),
-            },
-            var there when TextOf(there) != TextOf(issuer) => new(
-                SiteGap.Differs,
-                name,
-                "it has other keys, rules or denied users at each site: apply each restriction at both"
-            ),
-            { KeyIds: [], Error: { } error } => new(
-                SiteGap.Differs,
-                name,
-                $"{target.Name} has none of its keys: {error}"
-            ),
-            _ => null,
-        };
-
-        static string TextOf(IssuerInfo one) =>
-            AccessText.Of(
-                JsonSerializer.SerializeToElement(
-                    one with
-                    {
-                        KeyIds = [],
-                        Error = null,
-                        Revision = 0,
-                    },
-                    CliJson.Default.IssuerInfo
-                )
-            );
-    }
 
     private SiteGap? OfSubscription(SubscriptionStatus subscription)
     {

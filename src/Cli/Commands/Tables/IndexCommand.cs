@@ -177,10 +177,10 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
         );
         var isRight = found is { Missing: 0, Extra: 0 };
         var verdict = isRight ? "right" : $"wrong: {Count(found.Missing)} entries missing, {Count(found.Extra)} extra";
-        await terminal.Out.WriteLineAsync(
-            context.Json
-                ? JsonSerializer.Serialize(found, CliJson.Readable.IndexVerification)
-                : $"{verdict}; {Count(found.Rows)} rows at revision {Numbers.Format(found.Revision)}"
+        await context.PrintAsync(
+            found,
+            CliJson.Readable.IndexVerification,
+            $"{verdict}; {Count(found.Rows)} rows at revision {Numbers.Format(found.Revision)}"
         );
         return isRight ? ExitCodes.Ok : ExitCodes.ReplicasDiffer;
     }
@@ -191,10 +191,10 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
         var name = context.Parsed.GetRequiredValue(_name);
         foreach (var keys in await indexes.FindDuplicatesAsync(name, patient, context.Cancellation))
         {
-            await terminal.Out.WriteLineAsync(
-                context.Json
-                    ? JsonSerializer.Serialize(keys, CliJson.Readable.IReadOnlyListString)
-                    : string.Join('\t', keys.Select(static key => RowText.Printable(key)))
+            await context.PrintAsync(
+                keys,
+                CliJson.Readable.IReadOnlyListString,
+                string.Join('\t', keys.Select(static key => RowText.Printable(key)))
             );
         }
 
@@ -210,11 +210,7 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
         }
 
         context.Outcome = Outcome.Applied;
-        await terminal.Out.WriteLineAsync(
-            context.Json
-                ? JsonSerializer.Serialize(new IndexLine(name, "dropped"), CliJson.Readable.IndexLine)
-                : "dropped"
-        );
+        await context.PrintAsync(new IndexLine(name, "dropped"), CliJson.Readable.IndexLine, "dropped");
         return ExitCodes.Ok;
     }
 

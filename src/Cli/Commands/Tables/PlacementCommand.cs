@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -69,15 +68,15 @@ internal static class PlacementCommand
                         context.Parsed.GetRequiredValue(key),
                         context.Cancellation
                     );
-                    await terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(found, CliJson.Readable.RowHolders)
-                            : string.Create(
-                                CultureInfo.InvariantCulture,
-                                $"partition {found.Partition}: {string.Join(", ", found.Holders)}"
-                            )
-                                + (found.Next.Count > 0 ? $"; moves to {string.Join(", ", found.Next)}" : "")
-                                + (found.StandIns.Count > 0 ? $"; stand-ins {string.Join(", ", found.StandIns)}" : "")
+                    await context.PrintAsync(
+                        found,
+                        CliJson.Readable.RowHolders,
+                        string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"partition {found.Partition}: {string.Join(", ", found.Holders)}"
+                        )
+                            + (found.Next.Count > 0 ? $"; moves to {string.Join(", ", found.Next)}" : "")
+                            + (found.StandIns.Count > 0 ? $"; stand-ins {string.Join(", ", found.StandIns)}" : "")
                     );
                     return ExitCodes.Ok;
                 }
@@ -189,9 +188,7 @@ internal static class PlacementCommand
     {
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(
-                JsonSerializer.Serialize(placement, CliJson.Readable.TablePlacement)
-            );
+            await context.PrintJsonAsync(placement, CliJson.Readable.TablePlacement);
             return;
         }
 

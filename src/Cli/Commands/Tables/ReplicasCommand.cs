@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -41,9 +40,7 @@ internal static class ReplicasCommand
                     {
                         if (context.Json)
                         {
-                            await terminal.Out.WriteLineAsync(
-                                JsonSerializer.Serialize(replica, CliJson.Readable.TableCopy)
-                            );
+                            await context.PrintJsonAsync(replica, CliJson.Readable.TableCopy);
                         }
                         else
                         {
@@ -104,9 +101,7 @@ internal static class ReplicasCommand
                     {
                         if (context.Json)
                         {
-                            await terminal.Out.WriteLineAsync(
-                                JsonSerializer.Serialize(replica, CliJson.Readable.ComparedCopy)
-                            );
+                            await context.PrintJsonAsync(replica, CliJson.Readable.ComparedCopy);
                             continue;
                         }
 

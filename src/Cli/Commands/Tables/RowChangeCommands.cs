@@ -194,13 +194,10 @@ internal static class RowChangeCommands
                     }
 
                     context.Outcome = Outcome.Applied;
-                    await terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(
-                                new AddLine(name, sum, written.Revision, written.Version),
-                                CliJson.Readable.AddLine
-                            )
-                            : sum.GetRawText()
+                    await context.PrintAsync(
+                        new AddLine(name, sum, written.Revision, written.Version),
+                        CliJson.Readable.AddLine,
+                        sum.GetRawText()
                     );
                     return ExitCodes.Ok;
                 }

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -54,7 +53,7 @@ internal static class RowCommand
                         var line = row is null
                             ? new JsonRowLine(name, Found: false, Context: found.Context)
                             : RowText.JsonLine(row, withValue: true, source);
-                        await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.JsonRowLine));
+                        await context.PrintJsonAsync(line, CliJson.Readable.JsonRowLine);
                         return row is null ? ExitCodes.NotFound : ExitCodes.Ok;
                     }
 
@@ -165,19 +164,16 @@ internal static class RowCommand
                     var result = await Rows(context, client, table)
                         .InsertAsync(json, quorum.ApplyTo(write.From(context), context.Parsed), context.Cancellation);
                     context.Outcome = Outcome.Applied;
-                    await terminal.Out.WriteLineAsync(
-                        context.Json
-                            ? JsonSerializer.Serialize(
-                                new PutLine(
-                                    result.Key,
-                                    "created",
-                                    result.Revision,
-                                    result.Version,
-                                    Replayed: result.Replayed ? true : null
-                                ),
-                                CliJson.Readable.PutLine
-                            )
-                            : result.Key
+                    await context.PrintAsync(
+                        new PutLine(
+                            result.Key,
+                            "created",
+                            result.Revision,
+                            result.Version,
+                            Replayed: result.Replayed ? true : null
+                        ),
+                        CliJson.Readable.PutLine,
+                        result.Key
                     );
                     return ExitCodes.Ok;
                 }

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 
 namespace RaftCluster.Cli;
 
@@ -46,9 +45,7 @@ internal static class TableCommand
                         return context.Fail(ExitCodes.NotFound, "not-found", $"there is no table '{table}'");
                     }
 
-                    await terminal.Out.WriteLineAsync(
-                        JsonSerializer.Serialize(definition, CliJson.Readable.TableDefinition)
-                    );
+                    await context.PrintJsonAsync(definition, CliJson.Readable.TableDefinition);
                     return ExitCodes.Ok;
                 }
             )

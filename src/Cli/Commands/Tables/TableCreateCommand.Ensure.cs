@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -95,11 +94,7 @@ internal sealed partial class TableCreateCommand
         var lines = result
             .Changes.Select(change => $"{change.Kind.Replace('-', ' ')}: {RowText.Printable(change.Name)}{suffix}")
             .DefaultIfEmpty("unchanged");
-        await context.Terminal.Out.WriteLineAsync(
-            context.Json
-                ? JsonSerializer.Serialize(result, CliJson.Readable.EnsureResult)
-                : string.Join(Environment.NewLine, lines)
-        );
+        await context.PrintAsync(result, CliJson.Readable.EnsureResult, string.Join(Environment.NewLine, lines));
         return ExitCodes.Ok;
     }
 }

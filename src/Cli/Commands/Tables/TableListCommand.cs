@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -27,9 +26,7 @@ internal static class TableListCommand
                     {
                         if (context.Json)
                         {
-                            await terminal.Out.WriteLineAsync(
-                                JsonSerializer.Serialize(table, CliJson.Readable.TableDefinition)
-                            );
+                            await context.PrintJsonAsync(table, CliJson.Readable.TableDefinition);
                             continue;
                         }
 

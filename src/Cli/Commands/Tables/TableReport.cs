@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -90,7 +89,7 @@ internal static class TableReport
             {
                 Replayed = replayed ? true : null,
             };
-            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.TableLine));
+            await context.PrintJsonAsync(line, CliJson.Readable.TableLine);
         }
         else
         {

@@ -16,6 +16,7 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 
     internal required bool WasDropped { get; init; }
 
+    // The first four counters are of rows that the undone changes have deleted, updated, inserted, or left alone.
     internal long Missing { get; set; }
 
     internal long Changed { get; set; }
@@ -24,6 +25,7 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 
     internal long Unchanged { get; set; }
 
+    /// <summary>The rows that other writes have created since, and that stay.</summary>
     internal long Newer { get; set; }
 
     internal List<string> Leased { get; } = [];
@@ -68,6 +70,19 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 
     internal async Task PrintAsync(CommandContext context)
     {
+        AddNotesOnCounts();
+        var rejected = Rejected.OrderBy(static row => row.Key, StringComparer.Ordinal).ToList();
+        var lines = context.Json
+            ? [JsonSerializer.Serialize(ToJson(rejected), CliJson.Default.UndoLine)]
+            : ToText(rejected);
+        foreach (var line in lines.OfType<string>())
+        {
+            await context.Terminal.Out.WriteLineAsync(line);
+        }
+    }
+
+    private void AddNotesOnCounts()
+    {
         if (OtherExpiries > 0)
         {
             Notes.Add(
@@ -88,60 +103,59 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
         {
             Notes.Add($"replacing {Replaced} rows erases any values that they have in dropped or omitted columns");
         }
+    }
 
-        var rejected = Rejected.OrderBy(static row => row.Key, StringComparer.Ordinal).ToList();
-        if (context.Json)
-        {
-            var result = new UndoLine(
-                plan.Table!,
-                before.Revision,
-                WasDropped,
-                Missing,
-                Changed,
-                Unchanged,
-                Newer,
-                Leased.Count,
-                _written,
-                Notes,
-                after?.Revision,
-                after is null ? null : Inserted,
-                after is null ? null : ChangedAgain,
-                rejected.Count == 0 ? null : rejected,
-                Columns.Count == 0 ? null : Columns,
-                Splits
-            );
-            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(result, CliJson.Default.UndoLine));
-            return;
-        }
+    private UndoLine ToJson(List<RejectedRow> rejected) =>
+        new(
+            plan.Table!,
+            before.Revision,
+            WasDropped,
+            Missing,
+            Changed,
+            Unchanged,
+            Newer,
+            Leased.Count,
+            _written,
+            Notes,
+            after?.Revision,
+            after is null ? null : Inserted,
+            after is null ? null : ChangedAgain,
+            rejected.Count == 0 ? null : rejected,
+            Columns.Count == 0 ? null : Columns,
+            Splits
+        );
 
-        var are = writes ? "are" : "would be";
-        var fate = plan.KeepsExisting ? "stay (--overwrite replaces them)" : $"{are} replaced";
+    /// <summary>The lines for people. Those that don't apply are null.</summary>
+    private string?[] ToText(List<RejectedRow> rejected)
+    {
+        var verb = writes ? "are" : "would be";
+        var laterChanges = plan.KeepsExisting ? "stay (--overwrite replaces them)" : $"{verb} replaced";
         string[] changes = after is null
-            ? [$"  {Changed} were changed, and {fate}", $"  {Unchanged} are the same and {Newer} are new, and stay"]
-            : [$"  {Changed} were changed, and {are} reverted", $"  {Inserted} were inserted, and {are} deleted"];
+            ?
+            [
+                $"  {Changed} were changed, and {laterChanges}",
+                $"  {Unchanged} are the same and {Newer} are new, and stay",
+            ]
+            : [$"  {Changed} were changed, and {verb} reverted", $"  {Inserted} were inserted, and {verb} deleted"];
         var span = after?.Revision is { } end ? $"after {before.Name} up to {end}" : "in the archive";
         var more = Planned > ShownKeys ? $", and {Planned - ShownKeys} more" : "";
-        string?[] lines =
+        return
         [
             after is null ? $"{plan.Table}, compared with {before.Name}:" : $"{plan.Table}, the changes {span}:",
             WasDropped ? $"  the table was dropped, and {(writes ? "is" : "would be")} created again" : null,
             .. Notes.Select(note => $"  {note}"),
-            $"  {Missing} rows are gone, and {are} brought back",
+            $"  {Missing} rows are gone, and {verb} brought back",
             .. changes,
             .. Columns.Take(ShownLines).Select(static each => $"  column {Shown(each.Key)}: {each.Value} rows"),
             Leased.Count > 0
                 ? $"  {Leased.Count} had a lease or a ttl, and are left out (--with-leased includes them)"
                 : null,
-            .. Listed(ChangedAgain, $"were changed again since, and those changes {fate}"),
+            .. Listed(ChangedAgain, $"were changed again since, and those changes {laterChanges}"),
             .. Listed(rejected, "can't be written"),
             .. Listed(Splits ?? [], "transactions would be split"),
             Planned > 0 ? $"keys: {string.Join(", ", _shownKeys)}{more}" : null,
             writes ? $"{_written} rows written" : "Nothing was written: add --yes to do it.",
         ];
-        foreach (var line in lines.OfType<string>())
-        {
-            await context.Terminal.Out.WriteLineAsync(line);
-        }
     }
 
     private static string?[] Listed<T>(List<T> rows, string predicate) =>

@@ -4,9 +4,15 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Decides what <c>raftctl undo</c> writes for one key, and counts the key in the report. A row that is already back
-/// needs no write, so an undo can be repeated. A null row does not exist at its moment.
+/// Decides what <c>raftctl undo</c> writes for one key, and counts the key in the report. It compares three versions of
+/// the row: <c>before</c> the mistake (the changes to undo), <c>after</c> it, and <c>now</c>. Null means that the row
+/// did not exist then. A row that needs no write gives no step, so an undo can be repeated.
 /// </summary>
+/// <remarks>
+/// There are three modes. Without an end point there is no <c>after</c>, and <see cref="Restore"/> brings old rows
+/// back. With one, <see cref="Revert"/> undoes only the mistake, like <c>git revert</c>: if that changed a price, and a
+/// client later changed the name, the price is reverted and the name stays. The third mode is <c>--column</c>.
+/// </remarks>
 internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnChanges columns, UndoReport report)
 {
     /// <summary>Whether the mistake left the same columns, so that unwritten rows are comparable too.</summary>
@@ -37,17 +43,19 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
         return step with { IsWrittenSince = true };
     }
 
-    private bool IsKept(Row after, Row now) => KeepsWritten && after.Revision != now.Revision;
+    private bool IsKeptAsWritten(Row after, Row now) => KeepsWritten && after.Revision != now.Revision;
 
     private UndoStep? Choose(Row? before, Row? after, Row? now)
     {
+        var hasEndPoint = History is not null;
         if (Only is [])
         {
-            return History is null ? Restore(before, now) : Revert(before, after, now);
+            return hasEndPoint ? Revert(before, after, now) : Restore(before, now);
         }
 
-        var step = RevertOnlyColumns(before, History is null ? now : after, now);
-        return History is null && plan.KeepsExisting ? null : step;
+        // Without an end point, every difference may be a later write. It is counted, but needs --overwrite.
+        var step = RevertOnlyColumns(before, hasEndPoint ? after : now, now);
+        return hasEndPoint || !plan.KeepsExisting ? step : null;
     }
 
     /// <summary>Reverts the chosen columns of a row that exists, and keeps its expiry.</summary>
@@ -62,10 +70,10 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
         // A row that was inserted again has nothing to do with the deleted one.
         before = before?.Created == after.Created ? before : null;
 
-        // A job also hits the rows that clients insert while it runs.
-        var right = before ?? History?.AsInserted(after);
+        // A faulty job also changes the rows that clients insert while it runs. Those go back to their first value.
+        var correct = before ?? History?.AsInserted(after);
         var isComparable = before?.Revision != after.Revision || KeptColumns;
-        if (right is null || !isComparable || RevertColumns(right, after, now) is not { } step)
+        if (correct is null || !isComparable || RevertColumns(correct, after, now) is not { } step)
         {
             _ = before is null ? report.Newer++ : report.Unchanged++;
             return null;
@@ -82,7 +90,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
         {
             report.Newer++;
         }
-        else if (IsBack(before, now))
+        else if (IsSame(before, now))
         {
             report.Unchanged++;
         }
@@ -119,13 +127,13 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
             (_, null, null) when !History!.WasWrittenLater(before.Key) => Restore(before, now),
 
             // It was deleted or created again later.
-            _ => Overwrites(new(before.Key, Deleted: now is null)) ? Restore(before, now) : null,
+            _ => OverwritesLater(new(before.Key, Deleted: now is null)) ? Restore(before, now) : null,
         };
     }
 
     // A row that was not written can still show another default.
     private bool IsUnharmed(Row before, Row? after, Row? now) =>
-        (before.Revision == after?.Revision && !KeptColumns) || IsBack(before, after) || IsBack(before, now);
+        (before.Revision == after?.Revision && !KeptColumns) || IsSame(before, after) || IsSame(before, now);
 
     private UndoStep? CountUnchanged()
     {
@@ -135,7 +143,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
 
     private UndoStep? RevertInsert(Row after, Row now)
     {
-        if (LeavesOutLeased(now) || (now.Revision != after.Revision && !Overwrites(new(now.Key))))
+        if (LeavesOutLeased(now) || (now.Revision != after.Revision && !OverwritesLater(new(now.Key))))
         {
             return null;
         }
@@ -153,11 +161,9 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
         }
 
         var step = plan.HasColumns ? RevertColumns(before, after, now) : RevertValue(before, after, now);
-        var hasWrongExpiry =
-            before.Lease is null
-            && after.Lease is not null
-            && now.Lease is not null
-            && ((now.Lease == after.Lease && !IsKept(after, now)) || Overwrites(new(now.Key)));
+        var gaveExpiry = before.Lease is null && after.Lease is not null && now.Lease is not null;
+        var isExpiryUntouched = now.Lease == after.Lease && !IsKeptAsWritten(after, now);
+        var hasWrongExpiry = gaveExpiry && (isExpiryUntouched || OverwritesLater(new(now.Key)));
         if (step is null && !hasWrongExpiry)
         {
             return null;
@@ -178,37 +184,35 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
         // A put of the same value is a later write too, but a move of the expiry is not.
         var isUntouched =
             HasValueOf(after, now)
-            && !IsKept(after, now)
+            && !IsKeptAsWritten(after, now)
             && !History!.WasChangedLater(now.Key, UndoHistory.WholeValue)
             && (!History.WasWrittenLater(now.Key) || now.Lease is not null || after.Lease is not null);
-        return !HasValueOf(before, after) && !HasValueOf(before, now) && (isUntouched || Overwrites(new(now.Key)))
+        return !HasValueOf(before, after) && !HasValueOf(before, now) && (isUntouched || OverwritesLater(new(now.Key)))
             ? UndoStep.Restoring(before, now, before.Value, plan)
             : null;
     }
 
+    /// <summary>Reverts the columns that the mistake has changed, except those that were changed again later.</summary>
     private UndoStep? RevertColumns(Row before, Row after, Row now)
     {
-        var (right, wrong, row) = (
-            new RowColumns(before.Value),
-            new RowColumns(after.Value),
-            new RowColumns(now.Value)
-        );
+        var right = new RowColumns(before.Value);
+        var wrong = new RowColumns(after.Value);
+        var row = new RowColumns(now.Value);
         var reverted = right
             .Names.Union(wrong.Names)
             .Where(name => Only is [] || Only.Contains(name))
             .Where(name => columns.IsInBoth(name) && !right.Agrees(wrong, name) && !right.Agrees(row, name))
             .ToList();
-        var again = reverted.FindAll(name =>
-            (
-                !row.Agrees(wrong, name)
-                || after.Created != now.Created
-                || IsKept(after, now)
-                || History?.WasChangedLater(now.Key, name) == true
-            ) && !UniqueValues.IsPlaceholder(row[name], table, now.Key, name)
+
+        // A placeholder is a temporary unique value that an interrupted undo has left, and so no later change.
+        var isWholeRowNewer = after.Created != now.Created || IsKeptAsWritten(after, now);
+        var changedLater = reverted.FindAll(name =>
+            (isWholeRowNewer || !row.Agrees(wrong, name) || History?.WasChangedLater(now.Key, name) == true)
+            && !UniqueValues.IsPlaceholder(row[name], table, now.Key, name)
         );
-        if (again.Count > 0 && !Overwrites(new(now.Key, Columns: again)))
+        if (changedLater.Count > 0 && !OverwritesLater(new(now.Key, Columns: changedLater)))
         {
-            _ = reverted.RemoveAll(again.Contains);
+            _ = reverted.RemoveAll(changedLater.Contains);
         }
 
         var fitsPatch = reverted.TrueForAll(name => FitsPatch(right[name], row[name]));
@@ -222,7 +226,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
             };
     }
 
-    // In a table without columns, a merge patch's null removes a member.
+    // Whether a merge patch can set the value. In a table without columns, its null would remove the field.
     private bool FitsPatch(JsonElement right, JsonElement wrong) =>
         right.ValueKind is JsonValueKind.Null ? table.Columns is not null : Replaces(right, wrong);
 
@@ -240,14 +244,14 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
                     );
 
     // A row that has been given an expiry since differs even with the same value, because it would vanish.
-    private bool IsBack(Row earlier, Row? later) =>
+    private bool IsSame(Row earlier, Row? later) =>
         later is not null && (later.Lease is null || earlier.Lease is not null) && HasValueOf(earlier, later);
 
     private bool HasValueOf(Row earlier, Row later) =>
         later.ContentType == earlier.ContentType
         && columns.Fit(later, later).Span.SequenceEqual(columns.Fit(earlier, later).Span);
 
-    // A lease belongs to its holder. It may have ended since, and then its row should stay deleted.
+    // Skips and reports a row that had a lease. That may have ended since, and then its row should stay deleted.
     private bool LeavesOutLeased(Row row)
     {
         var isLeftOut = row.Lease is not null && !plan.WithLeased;
@@ -256,7 +260,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
     }
 
     /// <summary>Lists a change that came after the mistake, and returns whether it is reverted too.</summary>
-    private bool Overwrites(LaterChange change)
+    private bool OverwritesLater(LaterChange change)
     {
         if (report.ChangedAgain.LastOrDefault()?.Key != change.Key)
         {

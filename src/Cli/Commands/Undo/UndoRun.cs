@@ -4,8 +4,9 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// The work of <c>raftctl undo</c>. It brings back the table and its indexes, and lists the earlier rows beside the
-/// live ones. <see cref="UndoRules"/> decides on each key, and <see cref="UndoWriter"/> writes.
+/// Runs <c>raftctl undo</c> for one table. It lists the rows before the mistake (the changes to undo), after it, and
+/// now, side by side. <see cref="UndoRules"/> decides on each key, <see cref="UndoWriter"/> writes the rows, and
+/// <see cref="UndoIndexes"/> restores the indexes. A table that was dropped is created again first.
 /// </summary>
 internal sealed class UndoRun(CommandContext context, RaftClusterClient live, UndoRequest request)
 {
@@ -33,11 +34,18 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
         report.Notes.AddRange(note is null ? [] : [note]);
         report.Notes.AddRange(DescribeLimits(before.Definition!, now.Definition));
         var history = after is null ? null : await ReadHistoryAsync(before, after, now);
-        var indexes =
-            request.Only is [] || request.WithIndexes ? await ChooseIndexesAsync(before, after, now, report) : [];
+        var indexes = new UndoIndexes(context, live, request, report);
+        var lostIndexes =
+            request.Only is [] || request.WithIndexes ? await indexes.FindLostAsync(before, after, now) : [];
         if (report.WasDropped && request.Writes)
         {
-            await RecreateAsync(before.Definition!, indexes);
+            await RecreateAsync(before.Definition!);
+
+            // The indexes come before the rows, so that no client can take a unique value a second time.
+            foreach (var index in lostIndexes)
+            {
+                _ = await indexes.EnsureAsync(index);
+            }
         }
 
         await RevertRowsAsync(before, after, now, history, report);
@@ -45,7 +53,7 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
         // In a table that exists the indexes come last, because the mistake's rows may have duplicates.
         var failure = report.WasDropped
             ? null
-            : await RestoreIndexesAsync(indexes, report, isAsked: request.WithIndexes || after is not null);
+            : await indexes.RestoreAsync(lostIndexes, isAsked: request.WithIndexes || after is not null);
         await NoteSubscriptionsAsync(report);
         await report.PrintAsync(context);
         if (request.Writes && report.Rejected.TryPeek(out var first))
@@ -68,19 +76,13 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
             );
     }
 
-    /// <summary>The indexes come before the rows, so that no client can take a unique value a second time.</summary>
-    private async Task RecreateAsync(TableDefinition table, List<IndexInfo> indexes)
+    private async Task RecreateAsync(TableDefinition table)
     {
         var ifAbsent = new WriteOptions { When = Precondition.Absent };
         _ = await live.Tables.ReplaceAsync(Table, Unshared(table), ifAbsent, context.Cancellation);
         if (table.Ensured == true)
         {
             _ = await live.Tables.EnsureSchemaAsync(Table, Unshared(table), cancellation: context.Cancellation);
-        }
-
-        foreach (var index in indexes)
-        {
-            _ = await EnsureAsync(index);
         }
     }
 
@@ -207,100 +209,6 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
             : context.Fail(ExitCodes.Rejected, "table-conflict", $"--column can't be used for {Table}: {reason}");
     }
 
-    /// <summary>Returns the missing indexes that the mistake has cost, and names the other missing ones.</summary>
-    private async Task<List<IndexInfo>> ChooseIndexesAsync(
-        UndoSource before,
-        UndoSource? after,
-        UndoSource now,
-        UndoReport report
-    )
-    {
-        List<IndexInfo> lost = [];
-        foreach (var index in before.Indexes)
-        {
-            var present = now.Indexes.FirstOrDefault(other => other.Name == index.Name);
-            if (present?.State is IndexState.Ready)
-            {
-                continue;
-            }
-
-            var isLost =
-                request.WithIndexes
-                || (
-                    after?.Indexes.All(other => other.Name != index.Name)
-                    ?? await WasDroppedAsync(before.Definition!, now.Definition)
-                );
-            if (isLost && index.State is IndexState.Ready)
-            {
-                lost.Add(index);
-            }
-            else if (present is null)
-            {
-                var remedy = index.State is IndexState.Ready ? "--with-indexes" : "'raftctl index create'";
-                report.Notes.Add($"the index {index.Name} is not restored: {remedy} creates it");
-            }
-        }
-
-        return lost;
-    }
-
-    /// <summary>
-    /// Whether the table is gone, or was created again with the same columns: by an undo that was interrupted, or by a
-    /// service at its start.
-    /// </summary>
-    private async Task<bool> WasDroppedAsync(TableDefinition earlier, TableDefinition? existing)
-    {
-        try
-        {
-            var version = existing;
-            while (version?.Revision is { } revision && revision != earlier.Revision)
-            {
-                var previous =
-                    revision > 1 ? await live.Tables.GetAtAsync(Table, revision - 1, context.Cancellation) : null;
-                if (previous is null)
-                {
-                    return !new ColumnChanges(earlier, version).Describe().Any();
-                }
-
-                version = previous;
-            }
-
-            return existing is null;
-        }
-        catch (RaftClusterException old) when (old.Code is "compacted")
-        {
-            // An undo that was interrupted before its last index has written no row.
-            return existing?.Rows == 0;
-        }
-    }
-
-    /// <summary>Returns the failure that decides the exit code, or null.</summary>
-    private async Task<string?> RestoreIndexesAsync(List<IndexInfo> indexes, UndoReport report, bool isAsked)
-    {
-        string? failure = null;
-        foreach (var index in indexes)
-        {
-            try
-            {
-                _ = request.Writes ? await EnsureAsync(index) : null;
-                report.Notes.Add($"the index {index.Name} {(request.Writes ? "is" : "would be")} created again");
-            }
-            catch (RaftClusterException unfit)
-                when (unfit is not (ClusterUnavailableException or OutcomeUnknownException))
-            {
-                // A failed build is always an error. But a token that may only write rows can still undo them.
-                report.Notes.Add($"the index {index.Name} is not restored: {RowText.Printable(unfit.Message)}");
-                failure ??= isAsked || unfit.Problem is null ? report.Notes[^1] : null;
-            }
-        }
-
-        return failure;
-    }
-
-    private Task<IndexInfo> EnsureAsync(IndexInfo index) =>
-        live.Table(Table)
-            .Indexes.EnsureAsync(index.Name, new(index.Columns) { Unique = index.Unique }, context.Cancellation);
-
     private async Task NoteSubscriptionsAsync(UndoReport report)
     {
         try
@@ -372,11 +280,11 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
         [EnumeratorCancellation] CancellationToken cancellation = default
     )
     {
-        await using var right = before.List().GetAsyncEnumerator(cancellation);
-        await using var wrong = (after?.List() ?? AsyncEnumerable.Empty<Row>()).GetAsyncEnumerator(cancellation);
+        await using var beforeRows = before.List().GetAsyncEnumerator(cancellation);
+        await using var afterRows = (after?.List() ?? AsyncEnumerable.Empty<Row>()).GetAsyncEnumerator(cancellation);
         await using var present = now.List().GetAsyncEnumerator(cancellation);
-        IAsyncEnumerator<Row>[] listings = [right, wrong, present];
-        Row?[] heads = [await NextAsync(right), await NextAsync(wrong), await NextAsync(present)];
+        IAsyncEnumerator<Row>[] listings = [beforeRows, afterRows, present];
+        Row?[] heads = [await NextAsync(beforeRows), await NextAsync(afterRows), await NextAsync(present)];
         while (heads.Aggregate(First)?.Key is { } key)
         {
             var rows = new Row?[heads.Length];

@@ -7,22 +7,6 @@ namespace RaftCluster.Node.Api;
 /// <param name="MaxBytes">The bytes of keys and values that it may hold; null for no limit.</param>
 internal sealed record ScopeQuota(Scope Scope, long? MaxBytes);
 
-/// <summary>A write that another site applies, so that the local rows lack it for a while.</summary>
-internal sealed class RemoteWrite(object id, bool isRetry)
-{
-    /// <summary>Equal for attempts of which only one can be applied.</summary>
-    public object Id => id;
-
-    /// <summary>Whether the rows may include an earlier attempt, so that this one needs no further space.</summary>
-    public bool IsRetry => isRetry;
-
-    /// <summary>The part of its growth that must fit; null for all of it. The rest is only counted.</summary>
-    public IEnumerable<RowGrowth>? MustFit { get; init; }
-
-    /// <summary>Whether the rows include the write, or it is no longer expected; null while it is being sent.</summary>
-    public Func<IRowReader, bool>? IsOver { get; set; }
-}
-
 /// <summary>
 /// Enforces the storage quotas of users who sign in with a JWT. A rule of their identity provider can give each user a
 /// scope, such as <c>notes/ada/</c>, with a limit of <c>maxBytes</c>. A write that would exceed it is rejected. The
@@ -37,9 +21,7 @@ internal sealed class StoredBytes
 {
     private const int MaxScopes = 20_000;
 
-    private static readonly TimeSpan _recountInterval = TimeSpan.FromMinutes(1);
-
-    private readonly ConcurrentDictionary<(string Table, string Prefix), Usage> _usages = new();
+    private readonly ConcurrentDictionary<(string Table, string Prefix), ScopeUsage> _usages = new();
 
     /// <summary>Whether a request's caller has a limit. Only the leader may then propose its transactions.</summary>
     public static bool AppliesTo(RequestContext request) => request.Caller is { Quotas.IsEmpty: false };
@@ -135,7 +117,7 @@ internal sealed class StoredBytes
             ? quota
             : null;
 
-    private Usage UsageOf(Scope scope)
+    private ScopeUsage UsageOf(Scope scope)
     {
         if (_usages.TryGetValue((scope.Table, scope.Prefix), out var usage))
         {
@@ -148,7 +130,7 @@ internal sealed class StoredBytes
             _usages.Clear();
         }
 
-        return _usages.GetOrAdd((scope.Table, scope.Prefix), static _ => new Usage());
+        return _usages.GetOrAdd((scope.Table, scope.Prefix), static _ => new ScopeUsage());
     }
 
     /// <summary>Space for writes that are not applied yet.</summary>
@@ -168,106 +150,5 @@ internal sealed class StoredBytes
         public void Release() => Interlocked.Exchange(ref _settle, null)?.Invoke();
 
         public void Dispose() => Release();
-    }
-
-    /// <summary>The estimated size of one scope: its last count, plus the writes that were admitted since.</summary>
-    private sealed class Usage
-    {
-        private readonly Lock _gate = new();
-        private KnownSize _counted;
-        private long _countedAt;
-
-        // The Raft term of the count; -1 before the first. A new term needs a new count, because the estimate lacks the
-        // writes of other leaders.
-        private long _countedInTerm = -1;
-
-        // The bytes of writes that have ended since the count (settled), and of those in progress (pending).
-        private long _settled;
-        private long _pending;
-
-        // The settled writes that a count may still miss.
-        private readonly List<(long Index, long Bytes)> _unapplied = [];
-        private readonly List<(RemoteWrite Write, RowGrowth[] Rows)> _remote = [];
-
-        private long Estimate => _counted.Size.Bytes + _settled + _pending;
-
-        public Problem? TryAdd(
-            NodeServices node,
-            ScopeQuota quota,
-            long bytes,
-            long needed,
-            RemoteWrite? remote,
-            IEnumerable<RowGrowth> growths
-        )
-        {
-            lock (_gate)
-            {
-                var ofEarlierAttempt = 0L;
-                var term = node.Consensus.LedTerm;
-                var isOutdated = term != _countedInTerm || node.Time.GetElapsedTime(_countedAt) > _recountInterval;
-                if (isOutdated || Estimate + bytes > quota.MaxBytes)
-                {
-                    using var rows = node.Store.Read();
-                    var size = rows.SizeOf(quota.Scope.Table, quota.Scope.Keys, known: _counted);
-                    _counted = new(rows.Position.Revision, size);
-                    var applied = term == _countedInTerm ? rows.Position.Index : long.MaxValue;
-                    _ = _unapplied.RemoveAll(write => write.Index <= applied);
-                    _settled = _unapplied.Sum(static write => write.Bytes);
-                    ofEarlierAttempt = CountRemote(rows, remote?.Id);
-                    (_countedAt, _countedInTerm) = (node.Time.GetTimestamp(), term);
-                }
-
-                if (
-                    needed > 0
-                    && Estimate - ofEarlierAttempt + (remote is { IsRetry: true } ? 0 : needed) > quota.MaxBytes
-                )
-                {
-                    return new Problem(
-                        ProblemCode.QuotaExceeded,
-                        $"{quota.Scope} may hold {quota.MaxBytes} bytes of keys and values (maxBytes of its rule), "
-                            + $"and holds {Estimate}: this write could add {bytes}; nothing was done"
-                    );
-                }
-
-                if (remote is null)
-                {
-                    _pending += bytes;
-                    return null;
-                }
-
-                // The keys are copied, because they outlive the request's buffers.
-                _remote.Add((remote, [.. growths.Select(static row => row with { Key = row.Key.ToArray() })]));
-                _settled += bytes;
-                return null;
-            }
-        }
-
-        /// <summary>Adds what remote writes may still add to the rows, and returns the share of one of them.</summary>
-        private long CountRemote(IRowReader rows, object? id)
-        {
-            _ = _remote.RemoveAll(held => held.Write.IsOver?.Invoke(rows) == true);
-            var share = 0L;
-            foreach (var (write, growths) in _remote.DistinctBy(static held => held.Write.Id))
-            {
-                var bytes = growths.Sum(growth => growth.Over(rows));
-                _settled += bytes;
-                share += write.Id.Equals(id) ? bytes : 0;
-            }
-
-            return share;
-        }
-
-        public void Settle(long bytes, long untilIndex)
-        {
-            lock (_gate)
-            {
-                _pending -= bytes;
-                _settled += bytes;
-                if (untilIndex > 0)
-                {
-                    _unapplied.Add((untilIndex, bytes));
-                }
-            }
-        }
     }
 }

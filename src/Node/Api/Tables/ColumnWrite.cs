@@ -39,29 +39,14 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
     {
         using var rows = request.ReadRows();
         var before = At(revision - 1)?.Definition;
+        var changed = At(revision);
+        var column = changed?.Definition.Find(name);
         var isNew = body is not null && before?.IndexOf(name) < 0;
-        var canErase = before is null or { Leaderless: null, Sites.IsEmpty: true };
-        var warning = body switch
-        {
-            null when !canErase => "the dropped column's values stay hidden in the rows. To show them, PUT a whole "
-                + "definition in which it is nullable or has a default",
-            null => "the dropped column's values stay hidden in the rows, and are erased if this column alone is added "
-                + "again",
-            _ when Erased.Count > 0 => "the hidden values of a former column of this name were erased",
-            _ when before is not null
-                    && !(Erases && isNew)
-                    && At(revision)?.Definition.Find(name) is { } column
-                    && FormerColumn.Returns(before, column) =>
-                "a definition had only omitted this column, so the rows show their values again"
-                    + (canErase ? ". To erase them, drop the column and add it again" : ""),
-            _ when Erases && !isNew => "the column exists, so nothing was erased. To erase it, drop it first",
-            _ => null,
-        };
+        var warning = DescribeHiddenValues(before, column, isNew);
         if (
             isNew
-            && At(revision)?.Definition is { } after
-            && after.Find(name) is { } added
-            && HiddenColumns.RiskOfAdding(before!, after, added, "this column") is { } risk
+            && column is not null
+            && HiddenColumns.RiskOfAdding(before!, changed!.Definition, column, "this column") is { } risk
         )
         {
             if (!request.IsReplayed)
@@ -72,11 +57,35 @@ internal sealed class ColumnWrite(string table, string name, JsonElement? body, 
             warning = warning is null ? risk : $"{warning}. Also, {risk}";
         }
 
-        return At(revision) is { } changed
+        return changed is not null
             ? new Result.ColumnChanged(revision, changed, isNew, warning)
             : new Result.Rejected(TableChecks.Absent(TableName));
 
         // A retry may get the stored outcome of an old attempt, whose revision is compacted. Use the oldest one then.
         Table? At(long at) => request.Node.Definitions.Find(rows, TableName, Math.Max(at, rows.OldestRevision));
+    }
+
+    /// <summary>Says what became of the values that rows keep after a drop; null if the change affects none.</summary>
+    /// <param name="column">The column after the change.</param>
+    private string? DescribeHiddenValues(TableDefinition? before, Column? column, bool isNew)
+    {
+        var canErase = before is null or { Leaderless: null, Sites.IsEmpty: true };
+        var isDrop = body is null;
+        var wasOmitted = before is not null && column is not null && FormerColumn.ShowsOmittedValues(before, column);
+        return Erases switch
+        {
+            _ when isDrop && !canErase =>
+                "the dropped column's values stay hidden in the rows. To show them, PUT a whole "
+                    + "definition in which it is nullable or has a default",
+            _ when isDrop =>
+                "the dropped column's values stay hidden in the rows, and are erased if this column alone is added "
+                    + "again",
+            _ when Erased.Count > 0 => "the hidden values of a former column of this name were erased",
+            true when isNew => null,
+            _ when wasOmitted => "a definition had only omitted this column, so the rows show their values again"
+                + (canErase ? ". To erase them, drop the column and add it again" : ""),
+            true => "the column exists, so nothing was erased. To erase it, drop it first",
+            false => null,
+        };
     }
 }

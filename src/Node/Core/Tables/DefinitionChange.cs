@@ -111,7 +111,7 @@ internal static class DefinitionChange
             var column = specified with { ValueInOlderRows = earlier is null ? null : specified.Type.Convert(earlier) };
             if (WhyRowsMayNotFit(old, column) is { } doubt)
             {
-                var restores = FormerColumn.Returns(before, column);
+                var restores = FormerColumn.ShowsOmittedValues(before, column);
                 var error = new ValidationError(path, doubt);
                 checks.Add(new ColumnCheck.Conversion(old, column, error) { RestoresLeftovers = restores });
             }
@@ -204,7 +204,7 @@ internal static class DefinitionChange
     ) =>
         from column in after.IsFree ? [] : after.Columns
         let old = before.Find(column.Name)
-        let former = restores && FormerColumn.Returns(before, column) ? null : before.FindFormer(column.Name)
+        let former = restores && FormerColumn.ShowsOmittedValues(before, column) ? null : before.FindFormer(column.Name)
         let left = suspected | (former?.Values ?? ValueKinds.None)
         where old is not null && (left & old.Hidden & column.Shown) != ValueKinds.None
         where !checks.Exists(check => check.After.Name == column.Name)

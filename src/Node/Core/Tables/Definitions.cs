@@ -94,6 +94,15 @@ internal sealed class Definitions
         rows.Range(SystemTables.Tables, KeyRange.All, revision)
             .Select(row => Of(Encoding.UTF8.GetString(row.Key.Span), row, rows));
 
+    /// <summary>The tables that are shared with other clusters (sites).</summary>
+    public IEnumerable<Table> Shared(IRowReader rows) =>
+        rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
+            .Select(row => Of(Encoding.UTF8.GetString(row.Key.Span), row))
+            .Where(static table => !table.Definition.Sites.IsEmpty);
+
+    public IEnumerable<Table> SharedWith(IRowReader rows, string site) =>
+        Shared(rows).Where(table => table.Definition.Sites.Contains(site));
+
     /// <summary>The table that a row of <see cref="SystemTables.Tables"/> defines.</summary>
     /// <param name="rows">
     /// The row's view, used to check whether the existing tables need more than the budget; null to skip that check.

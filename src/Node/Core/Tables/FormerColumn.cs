@@ -4,12 +4,16 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Core.Tables;
 
-/// <summary>A column that a table has lost, while its rows may still have values of it that no read shows.</summary>
-/// <param name="Values">The kinds of values that it may have left.</param>
-/// <param name="IsOmitted">
-/// Whether a whole definition has only left it out. An older program does that unawares, so adding the column again
-/// must not erase its values.
-/// </param>
+/// <summary>
+/// The record of a column that was removed from a table's definition. The rows keep its values, and reads hide them.
+/// </summary>
+/// <remarks>
+/// For example, the string column <c>note</c> is removed. If a whole definition merely omitted it, adding it again
+/// shows the old strings. If it was dropped by name, adding it by name erases them first. If it is added as a number,
+/// the strings stay hidden, and so this record stays too.
+/// </remarks>
+/// <param name="Values">The JSON types that the rows may still have under its name.</param>
+/// <param name="IsOmitted">Whether a whole definition left it out, as an older program does unawares.</param>
 /// <param name="NullsUpTo">
 /// In a shared table that merges columns: the last revision with the column, if rows may have shown null in it without
 /// storing that, and otherwise 0. Null in other tables, and in the records of releases that did not store this.
@@ -18,7 +22,7 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
 {
     /// <summary>The former columns after a change of a definition, newest first.</summary>
     /// <param name="revision">The current revision.</param>
-    /// <param name="named">The column that the request adds or drops explicitly; null for a whole definition.</param>
+    /// <param name="named">The column that the request adds or drops; null for a whole definition.</param>
     /// <param name="erases">Whether the request asks to erase even the values of an omitted column.</param>
     public static ImmutableArray<FormerColumn> After(
         TableDefinition? before,
@@ -33,7 +37,7 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
             return [];
         }
 
-        var lost =
+        var removed =
             from column in before.Columns
             where after.Find(column.Name) is null
             let earlier = before.FindFormer(column.Name)?.Values ?? ValueKinds.None
@@ -49,7 +53,10 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
             where !(former.Name == named && StartsEmpty(before, named, erases))
             where former.IsHiddenIn(after)
             select former;
-        return [.. lost.Concat(stillHidden).DistinctBy(static former => former.Name).Take(TableDefinition.MaxColumns)];
+        return
+        [
+            .. removed.Concat(stillHidden).DistinctBy(static former => former.Name).Take(TableDefinition.MaxColumns),
+        ];
     }
 
     /// <summary>A table's former columns, together with those of another site whose rows it has.</summary>
@@ -64,9 +71,11 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
                 .Take(TableDefinition.MaxColumns),
         ];
 
-    /// <summary>Former columns that were dropped or omitted as another definition says, if it knows them.</summary>
-    public static ImmutableArray<FormerColumn> LostAsIn(TableDefinition source, ImmutableArray<FormerColumn> columns) =>
-        [.. columns.Select(one => one with { IsOmitted = (source.FindFormer(one.Name) ?? one).IsOmitted })];
+    /// <summary>Copies <see cref="IsOmitted"/> from another definition's records of the same columns.</summary>
+    public static ImmutableArray<FormerColumn> WithOmissionsOf(
+        TableDefinition source,
+        ImmutableArray<FormerColumn> columns
+    ) => [.. columns.Select(one => one with { IsOmitted = (source.FindFormer(one.Name) ?? one).IsOmitted })];
 
     /// <summary>Whether a change of the table may show values of this column that were hidden.</summary>
     public bool IsRevealed(TableDefinition before, TableDefinition after) =>
@@ -74,14 +83,14 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
         && (before.Find(Name) is not { } old || (Values & old.Hidden & column.Shown) != ValueKinds.None);
 
     /// <summary>
-    /// Whether adding a single column erases the values under its name. It also does without a record, as it did in the
-    /// releases that kept none.
+    /// Whether adding a column by name erases the old values under that name. Only an omitted column keeps them. One
+    /// without a record does not, as in the releases that kept no records.
     /// </summary>
     public static bool StartsEmpty(TableDefinition before, string column, bool erases) =>
         before.Find(column) is null && (erases || before.FindFormer(column) is not { IsOmitted: true });
 
     /// <summary>Whether a new or changed column starts to show the values of one that was only omitted.</summary>
-    public static bool Returns(TableDefinition before, Column column) =>
+    public static bool ShowsOmittedValues(TableDefinition before, Column column) =>
         before.FindFormer(column.Name) is { IsOmitted: true } former
         && (former.Values & (before.Find(column.Name)?.Hidden ?? ValueKinds.All) & column.Shown) != ValueKinds.None;
 
@@ -89,8 +98,8 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
         (Values & (table.Find(Name)?.Hidden ?? ValueKinds.All)) != ValueKinds.None;
 
     /// <summary>
-    /// Whether <c>add</c> may have created rows that lack a column with a default, and so show null in it. It creates
-    /// no row if that would lack a required column.
+    /// Whether the operation <c>add</c> may have created rows that lack this column, and so show null in place of its
+    /// default. It writes one column, and so can create no row if the table has two required ones.
     /// </summary>
     private static bool MayLackNulls(TableDefinition table, Column column) =>
         column is { Nullable: true, ValueInOlderRows: null, Default: ColumnDefault.Constant }

@@ -44,7 +44,7 @@ internal static class HiddenColumns
 
         foreach (
             var column in after.Columns.Where(each =>
-                before.Find(each.Name) is not null && FormerColumn.Returns(before, each)
+                before.Find(each.Name) is not null && FormerColumn.ShowsOmittedValues(before, each)
             )
         )
         {

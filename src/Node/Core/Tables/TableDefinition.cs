@@ -70,6 +70,9 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// </summary>
     public ImmutableArray<TableHome> Homes { get; init; } = [];
 
+    /// <summary>Whether a site is the home of some rows.</summary>
+    public bool HasHomeAt(string? site) => Homes.Any(home => home.Site == site);
+
     /// <summary>How concurrent writes are resolved, in a table without a leader and in a shared one.</summary>
     public ConflictRule Conflicts { get; init; }
 

@@ -34,7 +34,7 @@ public sealed class HandoverOfferTests
             {
                 Offer = Encoding.UTF8.GetString(offer.ToJson()),
             };
-            await HandoverOffers.StoreAsync(
+            await ReceivedOffers.StoreAsync(
                 local,
                 new SiteRow([], 0, []) { Name = "eu" },
                 head,

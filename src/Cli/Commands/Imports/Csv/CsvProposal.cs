@@ -3,23 +3,31 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// For <c>--create</c>: finds the narrowest type that all cells of a column fit. A column whose cells suggest different
-/// types is text, and one with an empty cell is nullable.
+/// Infers the type of one CSV column, for <c>import --create</c>: the narrowest that all its cells fit. A column whose
+/// cells suggest different types is text, and one with an empty cell is nullable. <see cref="Add"/> gathers the
+/// evidence, and <see cref="Decide"/> chooses the type, and warns if the user may have meant another.
 /// </summary>
-internal sealed class CsvProposal(int place, string name, CsvValues values, DecimalMark? mark)
+internal sealed class CsvProposal(int cellIndex, string name, CsvValues values, DecimalMark? mark)
 {
     private const int MinCodeLength = 4;
 
+    // The type that fits all cells so far; null before the first.
     private Column? _column;
+    private bool _hasEmpty;
+    private bool _hasFraction;
+
+    // Examples for the warnings: the first cell, the first that is no number, and the first with thousands separators.
     private (long Line, string Text)? _first;
     private (long Line, string Text)? _firstNonNumber;
     private (long Line, string Text)? _firstGrouped;
+
+    // The cells that look like numbers, minus those that don't. Placeholders such as N/A count for neither.
     private long _numericLead;
-    private bool _hasFraction;
-    private bool _hasEmpty;
+
+    // Whether all cells are quoted digits of the same length, as postcodes are.
     private bool _hasOnlyQuotedCodes = true;
 
-    /// <summary>Reads a whole file, and returns a table for it.</summary>
+    /// <summary>Reads a whole file, and infers all its columns, except those that <c>--column</c> states.</summary>
     internal static async Task<TableDefinition> ReadAsync(
         Stream text,
         CsvOptions options,
@@ -41,7 +49,7 @@ internal sealed class CsvProposal(int place, string name, CsvValues values, Deci
             throw header.Error($"lacks the column {CsvFile.Show(unknown.Name)}, which --column names");
         }
 
-        // The parts of a combined key stay columns, so that filters can use them.
+        // A single key column is left out. The parts of a combined key stay columns, so that filters can use them.
         var found = (
             from each in header.Named
             let stated = Array.FindLast(options.Columns, column => header.PlaceOf(column.Name) == each.Index)
@@ -68,7 +76,7 @@ internal sealed class CsvProposal(int place, string name, CsvValues values, Deci
 
     private void Add(CsvRecord record)
     {
-        if (record.Cells[place]?.Trim() is not { Length: > 0 } cell)
+        if (record.Cells[cellIndex]?.Trim() is not { Length: > 0 } cell)
         {
             _hasEmpty = true;
             return;
@@ -79,21 +87,24 @@ internal sealed class CsvProposal(int place, string name, CsvValues values, Deci
             CsvNumbers.LooksNumeric(cell) ? 1
             : cell is "NA" or "N/A" or "NaN" or "-" ? 0
             : -1;
-        if (_column is not { Type: ColumnType.Text, Format: null })
+        if (_column is { Type: ColumnType.Text, Format: null })
         {
-            var column = values.Propose(name, cell);
-            _firstNonNumber ??= column.Type is ColumnType.Number ? null : (record.Line, cell);
-            _column = column == (_column ?? column) ? column : new Column(name, ColumnType.Text);
-            if (mark is not null)
-            {
-                var (fraction, group) = mark is DecimalMark.Comma ? (',', '.') : ('.', ',');
-                _hasFraction |= cell.Contains(fraction);
-                _firstGrouped ??= cell.Contains(group) ? (record.Line, cell) : null;
-            }
-
-            _hasOnlyQuotedCodes &=
-                record.IsQuoted[place] && cell.Length == _first.Value.Text.Length && cell.All(char.IsAsciiDigit);
+            // No further cell can change the type.
+            return;
         }
+
+        var column = values.Propose(name, cell);
+        _firstNonNumber ??= column.Type is ColumnType.Number ? null : (record.Line, cell);
+        _column = _column is null || _column == column ? column : new Column(name, ColumnType.Text);
+        if (mark is not null)
+        {
+            var (fraction, group) = mark is DecimalMark.Comma ? (',', '.') : ('.', ',');
+            _hasFraction |= cell.Contains(fraction);
+            _firstGrouped ??= cell.Contains(group) ? (record.Line, cell) : null;
+        }
+
+        _hasOnlyQuotedCodes &=
+            record.IsQuoted[cellIndex] && cell.Length == _first.Value.Text.Length && cell.All(char.IsAsciiDigit);
     }
 
     private Column Decide(bool quotesAll, CsvWarnings warnings)
@@ -123,14 +134,15 @@ internal sealed class CsvProposal(int place, string name, CsvValues values, Deci
                 $"{name} becomes a number column, and loses its separators: --column '{name}:string' keeps them."
             );
         }
-        else if (_numericLead > 0 && _firstNonNumber is { } odd && !odd.Text.All(char.IsAsciiDigit))
+        else if (_numericLead > 0 && _firstNonNumber is { } nonNumber && !nonNumber.Text.All(char.IsAsciiDigit))
         {
-            var advice = values.FitsNumber(odd.Text)
+            // Most cells are numbers, so the others may be mistakes.
+            var advice = values.FitsNumber(nonNumber.Text)
                 ? $"add --column '{name}:number{(_hasEmpty ? "?" : "")}'"
                 : "see --decimal, --null and --column";
             warnings.Add(
-                odd.Line,
-                odd.Text,
+                nonNumber.Line,
+                nonNumber.Text,
                 $"Therefore the column {name} becomes a string, and compares as text: for a number, {advice}."
             );
         }

@@ -156,9 +156,7 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
 
         // The failback may itself have interrupted the failover, before all homes were here.
         FailoverPhase PhaseAfterCancelling(SiteFailover returning) =>
-            SitePageBuilder
-                .SharedTables(rows, request.Node.Definitions)
-                .Any(table => table.Definition.Homes.Any(home => home.Site == returning.Site))
+            request.Node.Definitions.Shared(rows).Any(table => table.Definition.HasHomeAt(returning.Site))
                 ? FailoverPhase.Stopping
                 : FailoverPhase.Standby;
     }

@@ -4,9 +4,14 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// A table without homes stays writable during a failover, so a retry can reach this site before the rows and the
-/// receipt of its first attempt. Such a retry waits for all that the failover's other site has written so far.
+/// Keeps a write with an idempotency key from being applied twice when its client moves to another site in a failover.
+/// A table without homes stays writable at both sites, so the retry can arrive here before the first attempt has been
+/// replicated. Such a write therefore asks the other site for its position, and waits until this site has reached it.
 /// </summary>
+/// <remarks>
+/// A client may mark a write as a retry. That one is rejected if the wait fails. An unmarked write is probably a first
+/// attempt, so it waits only briefly, and then proceeds.
+/// </remarks>
 internal static class MovedRetry
 {
     /// <summary>
@@ -15,8 +20,7 @@ internal static class MovedRetry
     /// </summary>
     private const long Overlap = 10 * TimeSpan.MicrosecondsPerSecond;
 
-    /// <summary>An unmarked write is usually a first attempt, so it proceeds after this long in any case.</summary>
-    private static readonly TimeSpan _maxUnmarkedWait = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan _maxWaitOfFirstAttempt = TimeSpan.FromSeconds(2);
 
     /// <summary>The failover whose other site a write with an idempotency key must wait for; null for none.</summary>
     public static SiteFailover? FindFailover(RequestContext request)
@@ -36,14 +40,16 @@ internal static class MovedRetry
         {
             if (failover.PartnerOf(self.Name) is not null)
             {
-                return MayOvertake(request, known, failover, isOwn: failover.Site == self.Name) ? failover : null;
+                return MayOvertake(request, known, failover, isStandbySite: failover.Site == self.Name)
+                    ? failover
+                    : null;
             }
         }
 
         return null;
     }
 
-    /// <summary>Returns null if writes of these tables need not wait.</summary>
+    /// <summary>Waits for the other site, and then serves the write. Returns null if its tables need no wait.</summary>
     public static Task? TryServe(
         RequestContext request,
         SiteFailover failover,
@@ -66,6 +72,7 @@ internal static class MovedRetry
         return table is null ? null : WaitAndServeAsync(request, site, table, failover.IsMoving, channelTo);
     }
 
+    /// <summary>An arbitrary row, which is read only for the session token in the response.</summary>
     public static HomeRoute AnyRow(string table) => new(table, "-"u8.ToArray(), DefinitionRevision: 0);
 
     /// <summary>Adds a site's position to the request's session, by a read of the channel's row.</summary>
@@ -76,23 +83,31 @@ internal static class MovedRetry
         Deadline deadline
     )
     {
-        var (options, seen) = (request.Options, request.Options.OtherSites);
+        var (options, clientSession) = (request.Options, request.Options.OtherSites);
         options.OtherSites = null;
         var reply = await channel.QueryRowAsync(site, withVersion: false, deadline);
         var responder = options.OtherSites;
-        options.OtherSites = OtherSites.With(responder?.Text ?? "", seen);
+        options.OtherSites = OtherSites.With(responder?.Text ?? "", clientSession);
         return
             reply.Outcome is HomeOutcome.Done or HomeOutcome.Absent && responder?.Positions[0].FirstId != site.FirstId
             ? new HomeReply(HomeOutcome.Other, "at whose address another server responds")
             : reply;
     }
 
-    /// <summary>An unmarked write may be a retry too, but it waits only at the site to which the rows move.</summary>
-    private static bool MayOvertake(RequestContext request, KnownFailovers known, SiteFailover failover, bool isOwn)
+    /// <summary>
+    /// Whether the write may have overtaken its first attempt. An unmarked write counts only at the site to which
+    /// clients are moving: the active site in a failover, and the standby in a failback.
+    /// </summary>
+    private static bool MayOvertake(
+        RequestContext request,
+        KnownFailovers known,
+        SiteFailover failover,
+        bool isStandbySite
+    )
     {
         var now = SitePageBuilder.Now(request.Node.Consensus.Clock);
-        var isMarked = SiteAttempts.IsRetry(request);
-        if (isMarked && failover.Phase >= FailoverPhase.Returned)
+        var isKnownRetry = SiteAttempts.IsRetry(request);
+        if (isKnownRetry && failover.Phase >= FailoverPhase.Returned)
         {
             using var rows = request.ReadRows();
             return FailoverWindow.Read(rows).Covers(default, now);
@@ -100,11 +115,11 @@ internal static class MovedRetry
 
         return failover.Phase switch
         {
-            FailoverPhase.Preparing => !isOwn && (isMarked || Math.Abs(now - failover.Turn) < Overlap),
+            FailoverPhase.Preparing => !isStandbySite && (isKnownRetry || Math.Abs(now - failover.Turn) < Overlap),
             FailoverPhase.Stopping or FailoverPhase.Stopped => !failover.IsForced && known.StandbyOf is null,
             // A standby that is ready may serve again by the time that the write is applied.
-            FailoverPhase.Ready or FailoverPhase.Returned => isOwn,
-            FailoverPhase.Ended => isOwn && Math.Abs(now - known.ChangedAt) < Overlap,
+            FailoverPhase.Ready or FailoverPhase.Returned => isStandbySite,
+            FailoverPhase.Ended => isStandbySite && Math.Abs(now - known.ChangedAt) < Overlap,
             _ => false,
         };
     }
@@ -119,9 +134,9 @@ internal static class MovedRetry
     {
         var channel = channelTo(AnyRow(table));
         var (node, options) = (request.Node, request.Options);
-        var (seen, timeout, startedAt) = (options.OtherSites, options.Wait, node.Time.GetTimestamp());
-        var isMarked = SiteAttempts.IsRetry(request);
-        var limit = isMarked || timeout / 2 < _maxUnmarkedWait ? timeout / 2 : _maxUnmarkedWait;
+        var (clientSession, timeout, startedAt) = (options.OtherSites, options.Wait, node.Time.GetTimestamp());
+        var isKnownRetry = SiteAttempts.IsRetry(request);
+        var limit = isKnownRetry || timeout / 2 < _maxWaitOfFirstAttempt ? timeout / 2 : _maxWaitOfFirstAttempt;
         using var deadline = Deadline.Start(limit, node.Time);
         var reply = await QueryPositionAsync(request, site, channel, deadline);
 
@@ -132,13 +147,11 @@ internal static class MovedRetry
                     $"during a failover, this write must wait for the site {site.Name}, {reply.Why}; nothing was done"
                 )
                 : await node.Sites.Sessions.WaitAsync(request, [table], limit - Waited());
-        (options.OtherSites, options.Wait) = (seen, timeout - Waited());
+        // The write continues with the client's own session, and with the time that is left.
+        (options.OtherSites, options.Wait) = (clientSession, timeout - Waited());
         var isInterrupted = request.Aborted.IsCancellationRequested || node.Health.Ending.IsCancellationRequested;
-        await (
-            problem is not null && (isMarked || isInterrupted || !request.IsStillAuthorized)
-                ? request.RejectAsync(problem)
-                : channel.RespondLocallyAsync()
-        );
+        var mayProceed = problem is null || (!isKnownRetry && !isInterrupted && request.IsStillAuthorized);
+        await (mayProceed ? channel.RespondLocallyAsync() : request.RejectAsync(problem!));
 
         TimeSpan Waited() => TimeSpan.FromTicks(Math.Min(node.Time.GetElapsedTime(startedAt).Ticks, limit.Ticks));
     }

@@ -48,8 +48,8 @@ internal static class SiteListing
                 var sites = request.Node.Get<SiteService>().GetStatuses(rows);
                 var conflicts = request.Node.Store.Conflicts;
                 // The sites that a table is shared with, but that have no link.
-                var unlinked = SitePageBuilder
-                    .SharedTables(rows, request.Node.Definitions)
+                var unlinked = request
+                    .Node.Definitions.Shared(rows)
                     .SelectMany(static table => table.Definition.Sites)
                     .Distinct()
                     .Where(name => name != localSite?.Name && sites.TrueForAll(site => site.Row.Name != name))

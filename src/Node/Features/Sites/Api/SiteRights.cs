@@ -22,10 +22,7 @@ internal static class SiteRights
     public static Caller? ForTransactions(RequestContext request, Caller site)
     {
         using var rows = request.ReadRows();
-        var shared = SitePageBuilder
-            .SharedTables(rows, request.Node.Definitions)
-            .Where(table => table.Definition.Sites.Contains(site.Name))
-            .ToList();
+        var shared = request.Node.Definitions.SharedWith(rows, site.Name).ToList();
         if (shared.Count == 0 || !IsLinked(rows, site))
         {
             return null;

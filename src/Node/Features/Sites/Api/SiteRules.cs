@@ -6,6 +6,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
 
+/// <summary>
+/// The checks that the rest of the node runs for tables which are shared with other clusters (sites). Most of this
+/// class decides what a new table definition does to the table's sharing, and whether this site may leave it now.
+/// </summary>
 internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
 {
     /// <summary>A link learns only from its next response that the other site has finished a copy.</summary>
@@ -58,6 +62,7 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
                 : null;
         }
 
+        // CheckLeaving rejects the end of a sharing during a copy, so wait for a report that the copy has finished.
         var started = node.Time.GetTimestamp();
         while (
             requested is { HasSites: true, Definition.Sites.IsEmpty: true }
@@ -97,10 +102,10 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
             !isForced
             && existing is { Definition.Sites.IsEmpty: false }
             && definition.Sites.IsEmpty
-            && CheckLeaving(rows, existing) is { } unheard
+            && CheckLeaving(rows, existing) is { } tooEarly
         )
         {
-            return unheard;
+            return tooEarly;
         }
 
         if (
@@ -131,46 +136,54 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
     public IReadOnlyList<ConflictView> ListConflicts(IRowReader rows, Table table, byte[]? start, int maxRows) =>
         SharedConflicts.Read(rows, table, start, maxRows);
 
-    /// <summary>Rejects the end of a table's sharing that the other sites could miss or misread.</summary>
+    /// <summary>
+    /// Rejects the end of a table's sharing if a site would lack rows, or could miss that this one has left. Sites
+    /// announce and recognize a departure only by their record of the table's initial copy.
+    /// </summary>
     private ValidationError? CheckLeaving(IRowReader rows, Table table)
     {
-        var (sites, sharing, others) = (table.Definition.Sites, table.Definition.Sharing, SiteRow.ReadAll(rows).Others);
+        var (sites, others) = (table.Definition.Sites, SiteRow.ReadAll(rows).Others);
         var hasCopied = others.Any(site => site.Copied.Any(copy => copy.Table == table.Name));
+        var hasThirdSite = sites.Length > 2 || others.Length > 1;
         var copying = FindCopyingSite(rows, table);
-        foreach (var site in others.Where(site => site.Id != 0 && sites.Contains(site.Name)))
+        var reason = others
+            .Where(site => site.Id != 0 && sites.Contains(site.Name))
+            .Select(ReasonToStayFor)
+            .FirstOrDefault(static found => found is not null);
+        return reason is null
+            ? null
+            : new ValidationError(
+                "sites",
+                $"can't be removed {reason}: try again later, or unshare the table with --force"
+            );
+
+        string? ReasonToStayFor(SiteRow site)
         {
-            // Leaving is how an operator resolves a table that can't be replicated.
-            if (service.LinkOf(site.Name) is not { Fault: null or { Reason: not LinkReason.Definition } } link)
-            {
-                continue;
-            }
-
-            // A departure is announced and recognized only by the record of a copy, at either end.
-            var isOwner = site.Name == sites[0];
-            var advertised = link.AdvertisedTables.FirstOrDefault(one => one.Name == table.Name);
-            var isUnrecorded = !hasCopied && advertised is not null && advertised.CopiedRequesterBase != sharing.Base;
-
-            // An owner that has not heard of it may invite this site again, through a third one.
-            var hasThirdSite = sites.Length > 2 || others.Length > 1;
             const string StaysListed = "because the other sites could keep this one in the table";
-            var why =
-                isOwner && !hasCopied ? "before the initial copy has finished, because this site may lack rows"
-                : isUnrecorded ? $"before the initial copy has finished, {StaysListed}"
-                : site.Name == copying ? $"before {copying} has finished its initial copy, because it would lack rows"
-                : isOwner && hasThirdSite && link.HasFailed(site)
-                    ? $"while the link to {site.Name} is stalled, {StaysListed}"
-                : null;
-            if (why is not null)
+            var isOwner = site.Name == sites[0];
+            var link = LinkUnlessConflicting(site.Name);
+            var advertised = link?.AdvertisedTables.FirstOrDefault(one => one.Name == table.Name);
+            var isUncopiedThere =
+                advertised is not null && advertised.CopiedRequesterBase != table.Definition.Sharing.Base;
+            return link switch
             {
-                return new ValidationError(
-                    "sites",
-                    $"can't be removed {why}: try again later, or unshare the table with --force"
-                );
-            }
-        }
+                null => null,
+                _ when !hasCopied && isOwner => "before the initial copy has finished, because this site may lack rows",
+                _ when !hasCopied && isUncopiedThere => $"before the initial copy has finished, {StaysListed}",
+                _ when site.Name == copying =>
+                    $"before {copying} has finished its initial copy, because it would lack rows",
 
-        return null;
+                // An owner that has not heard of the departure may invite this site again, through a third one.
+                _ when isOwner && hasThirdSite && link.HasFailed(site) =>
+                    $"while the link to {site.Name} is stalled, {StaysListed}",
+                _ => null,
+            };
+        }
     }
+
+    /// <summary>Null also if the definitions conflict, because an operator resolves that by leaving.</summary>
+    private LinkState? LinkUnlessConflicting(string site) =>
+        service.LinkOf(site) is { Fault: not { Reason: LinkReason.Definition } } link ? link : null;
 
     /// <summary>Finds a site that is copying rows which only this site has; null for none.</summary>
     private string? FindCopyingSite(IRowReader rows, Table table)
@@ -188,9 +201,7 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
 
         var reports = (
             from site in sites
-            let link = service.LinkOf(site)
-            where link is { Fault: null or { Reason: not LinkReason.Definition } }
-            from advertised in link.AdvertisedTables
+            from advertised in LinkUnlessConflicting(site)?.AdvertisedTables ?? []
             where advertised.Name == table.Name
             select (Site: site, HasCopied: advertised.CopiedRequesterBase == sharing)
         ).ToList();

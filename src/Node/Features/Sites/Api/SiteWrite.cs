@@ -53,7 +53,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         // Other sites, and the definitions of shared tables, refer to this site by its name.
         if (localSite is not null && localSite.Name != name)
         {
-            if (!others.IsEmpty || SitePageBuilder.SharedTables(rows, request.Node.Definitions).Any())
+            if (!others.IsEmpty || request.Node.Definitions.Shared(rows).Any())
             {
                 return Reject(
                     $"this site is known to others as {localSite.Name}: unshare its tables and remove the other sites "

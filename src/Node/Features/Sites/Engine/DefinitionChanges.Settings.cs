@@ -4,14 +4,16 @@ using System.Text;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Json;
-using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Features.Sites;
 
-// A column has three settings: whether it exists, its kind, and its default. Only adding or dropping the column writes
-// the first. So a drop wins over a concurrent change of the column. It also wins over another site's adding a column of
-// that name, unless that column can't show the dropped values. A setting that has never been changed is not stored, and
-// keeps the value of the definition's edition.
+// This part converts between a table's definition and the settings that sites merge: Record turns a change into
+// settings, and ApplyTo turns them back. A setting is a name with a text, such as maxRows = "10".
+//
+// The column age has three: exists:age, kind:age and default:age. Only adding or dropping the column writes the first.
+// So a drop wins over a concurrent change of the column. It also wins if another site adds a column of that name,
+// unless that column can't show the dropped values. A setting that has never been changed is not stored, and keeps the
+// value that the definition has.
 internal sealed partial class DefinitionChanges
 {
     private const string Exists = "exists:";
@@ -40,7 +42,7 @@ internal sealed partial class DefinitionChanges
     /// <summary>Whether a column accepts and shows all values of an earlier one.</summary>
     public static bool Accepts(Column column, Column earlier) =>
         column.Merge == earlier.Merge
-        && WiderType(column.Type, earlier.Type) == column.Type
+        && ColumnUnion.WiderType(column.Type, earlier.Type) == column.Type
         && (column.Nullable || !earlier.Nullable);
 
     /// <summary>Whether a change is one that ensure could make, and so takes nothing from any client.</summary>
@@ -61,8 +63,8 @@ internal sealed partial class DefinitionChanges
     public bool HasChanged(string column) => _changes.Contains(Kind + column);
 
     /// <summary>
-    /// Whether the loss of a column in these changes wins over what the others say of it. The later one wins, and of
-    /// concurrent ones a drop on purpose.
+    /// Whether this site's removal of a column wins over another site's changes of its existence. The later change
+    /// wins. Of concurrent ones, a removal wins if it was a drop by name, and not an omission.
     /// </summary>
     public bool Overrules(DefinitionChanges others, FormerColumn lost)
     {
@@ -118,12 +120,17 @@ internal sealed partial class DefinitionChanges
                 continue;
             }
 
-            if (Widest(VersionsOf(Kind + name, current)) is not { } column)
+            if (ColumnUnion.Widest(VersionsOf(Kind + name, current)) is not { } column)
             {
                 return name;
             }
 
-            columns.Add(column with { Default = FirstDefaultThatFits(column, VersionsOf(Default + name, current)) });
+            columns.Add(
+                column with
+                {
+                    Default = ColumnUnion.FirstDefaultThatFits(column, VersionsOf(Default + name, current)),
+                }
+            );
         }
 
         changed = changed with { Columns = columns.ToImmutable() };
@@ -190,51 +197,4 @@ internal sealed partial class DefinitionChanges
         _changes.Contains(setting) ? [.. ValuesOf(setting).Where(static text => text != "").Select(ColumnOf)]
         : current is null ? []
         : [current];
-
-    /// <summary>The narrowest column that accepts the values of all; null if there is none.</summary>
-    private static Column? Widest(List<Column> versions)
-    {
-        if (versions is not [var first, ..])
-        {
-            return null;
-        }
-
-        var type = versions.Exists(static one => one.Type == ColumnKind.Any)
-            ? ColumnKind.Any
-            : versions.Aggregate((ColumnKind?)first.Type, static (all, one) => WiderType(all, one.Type));
-        List<byte[]> inOlderRows = [.. versions.Select(static one => one.ValueInOlderRows).OfType<byte[]>()];
-
-        // Writes to a sum, a set or a map store this value as their common start, so it must be the same at all sites.
-        var startsDiffer =
-            first.Merge != ColumnRule.Newest && inOlderRows.Exists(one => !one.AsSpan().SequenceEqual(inOlderRows[0]));
-        return type is null || startsDiffer || versions.Exists(one => one.Merge != first.Merge)
-            ? null
-            : first with
-            {
-                Type = type,
-                Nullable = versions.Exists(static one => one.Nullable),
-                ValueInOlderRows = inOlderRows.FirstOrDefault(),
-            };
-    }
-
-    /// <summary>Two formats of one type give the type without a format.</summary>
-    private static ColumnKind? WiderType(ColumnKind? one, ColumnKind other) =>
-        one == other ? other
-        : one == ColumnKind.Any || other == ColumnKind.Any ? ColumnKind.Any
-        : one?.Name == other.Name ? ColumnKind.Find(other.Name)
-        : null;
-
-    private static ColumnDefault? FirstDefaultThatFits(Column column, List<Column> versions)
-    {
-        foreach (var version in versions.Where(static one => one.Default is not null))
-        {
-            var withDefault = column with { Default = version.Default };
-            if (DefinitionReader.ConvertDefault(ref withDefault) is null)
-            {
-                return withDefault.Default;
-            }
-        }
-
-        return null;
-    }
 }

@@ -196,7 +196,7 @@ internal sealed class DefinitionChooser(LocalSite local)
     {
         // If the definition names this site as a home, this cluster may replace a lost one, whose last writes only the
         // other sites have. So writes to those rows are blocked (IsHeld) until it has caught up with them.
-        var blocksWrites = CanBlockWrites(self) && remote.Homes.Any(home => home.Site == self.Name);
+        var blocksWrites = CanBlockWrites(self) && remote.HasHomeAt(self.Name);
         return remote with
         {
             // A home that is being handed to this site stays with its previous site, until that one's writes are here.

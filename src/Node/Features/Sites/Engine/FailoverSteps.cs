@@ -9,12 +9,15 @@ namespace RaftCluster.Node.Features.Sites;
 internal sealed record FailoverStep(FailoverPhase Phase, IEnumerable<HomeMove> Moves, string? Waits = null);
 
 /// <summary>
-/// Decides the next step of one <see cref="SiteFailover"/> from the rows and the links, and writes nothing. Each step
-/// can be repeated, so a new leader simply continues. Homes move as an operator would move them: the old home stops and
-/// raises the turn, and the new one adopts that once it has all earlier writes.
+/// The state machine of one <see cref="SiteFailover"/>. It decides the next step from the rows and the links, and
+/// <see cref="FailoverDriver"/> takes it. Each step can be repeated, so a new leader simply continues.
 /// </summary>
 /// <remarks>
-/// A site below state version 8 takes no steps. The active site then infers them from its homes and confirmations.
+/// <c>failover.Site</c> becomes the standby, and <c>failover.To</c> the active site. Both run this class, and advance
+/// the shared phase in turns: see <see cref="AtActiveSite"/> and <see cref="AtStandby"/>. A home is the one site that
+/// may write a key prefix. The old home stops writing first, and the new one starts once it has all earlier writes.
+/// Each <c>Why</c> method returns what a step waits for, or null. A site below state version 8 takes no steps, so the
+/// active site infers them from its homes and confirmations.
 /// </remarks>
 internal sealed class FailoverSteps(
     LocalSite local,
@@ -33,18 +36,14 @@ internal sealed class FailoverSteps(
     /// <summary>The tables that this site shares with the standby, or as the standby with the active site.</summary>
     private List<Table> Tables =>
         field ??= [
-            .. SitePageBuilder
-                .SharedTables(rows, local.Definitions)
-                .Where(table =>
-                    table.Definition.Sites.Contains(failover.Site)
-                    && (self != failover.Site || table.Definition.Sites.Contains(failover.To))
-                ),
+            .. local
+                .Definitions.SharedWith(rows, failover.Site)
+                .Where(table => self != failover.Site || table.Definition.Sites.Contains(failover.To)),
         ];
 
     /// <summary>Whether a site is linked, or shares a table.</summary>
     public static bool IsKnown(IRowReader rows, Definitions definitions, string site) =>
-        SiteRow.Read(rows, site) is not null
-        || SitePageBuilder.SharedTables(rows, definitions).Any(table => table.Definition.Sites.Contains(site));
+        SiteRow.Read(rows, site) is not null || definitions.SharedWith(rows, site).Any();
 
     public FailoverStep Decide()
     {
@@ -66,44 +65,47 @@ internal sealed class FailoverSteps(
     /// while that is not due.
     /// </summary>
     public IEnumerable<HomeMove>? FindLeftovers() =>
-        failover.Phase == FailoverPhase.Ended && (WhyUnheard(failover.Site) ?? WhyNotHandBack()) is null
+        failover.Phase == FailoverPhase.Ended && (WhyNotInSync(failover.Site) ?? WhyNotHandBack()) is null
             ? HandBack()
             : null;
 
     /// <summary>Whether a site that was taken over by force has stopped, and all its writes are here.</summary>
     public bool IsDrained() =>
         failover is { IsForced: true, IsStandby: true }
-        && TakesSteps(failover.Site)
-        && WhyUnheard(failover.Site) is null;
+        && SupportsFailovers(failover.Site)
+        && WhyNotInSync(failover.Site) is null;
 
     private FailoverStep AtActiveSite(string site) =>
         failover.Phase switch
         {
-            FailoverPhase.Preparing => Advance(FailoverPhase.Stopping, WhyUnheard(site)),
+            FailoverPhase.Preparing => Advance(FailoverPhase.Stopping, WhyNotInSync(site)),
             FailoverPhase.Stopping or FailoverPhase.Stopped when failover.IsForced => Advance(
                 FailoverPhase.Standby,
                 WhyNotForce(),
                 Take().Select(Unblocked)
             ),
-            FailoverPhase.Stopping when TakesSteps(site) => Stay(
-                WhyUnheard(site) ?? $"{site} has not stopped writing yet"
+            FailoverPhase.Stopping when SupportsFailovers(site) => Stay(
+                WhyNotInSync(site) ?? $"{site} has not stopped writing yet"
             ),
             FailoverPhase.Stopping or FailoverPhase.Stopped => Advance(
                 FailoverPhase.Standby,
-                WhyUnheard(site) ?? WhyHomesRemain() ?? WhyBlocked()
+                WhyNotInSync(site) ?? WhyHomesRemain() ?? WhyBlocked()
             ),
             // A third site may still hand a home to the lost one.
             FailoverPhase.Standby when failover.IsForced => Stay() with { Moves = Take() },
-            FailoverPhase.Standby when TakesSteps(site) => Stay() with { Moves = TakeUnwritten() },
-            FailoverPhase.Returning when TakesSteps(site) => Stay(WhyUnheard(site) ?? $"{site} has yet to catch up"),
-            FailoverPhase.Returning => Advance(FailoverPhase.Ready, WhyUnheard(site)),
-            FailoverPhase.Ready => Advance(FailoverPhase.Returned, WhyUnheard(site) ?? WhyNotHandBack(), HandBack()),
+            FailoverPhase.Standby when SupportsFailovers(site) => Stay() with { Moves = TakeUnwritten() },
+            FailoverPhase.Returning when SupportsFailovers(site) => Stay(
+                WhyNotInSync(site) ?? $"{site} has yet to catch up"
+            ),
+            FailoverPhase.Returning => Advance(FailoverPhase.Ready, WhyNotInSync(site)),
+            FailoverPhase.Ready => Advance(FailoverPhase.Returned, WhyNotInSync(site) ?? WhyNotHandBack(), HandBack()),
             FailoverPhase.Returned
-                when !TakesSteps(site) && Tables.TrueForAll(table => table.Revision <= linkOf(site)?.Confirmed) => new(
+                when !SupportsFailovers(site)
+                    && Tables.TrueForAll(table => table.Revision <= linkOf(site)?.Confirmed) => new(
                 FailoverPhase.Ended,
                 []
             ),
-            FailoverPhase.Returned => Stay(WhyUnheard(site) ?? $"{site} has yet to fetch the last writes"),
+            FailoverPhase.Returned => Stay(WhyNotInSync(site) ?? $"{site} has yet to fetch the last writes"),
             _ => Stay(),
         };
 
@@ -112,9 +114,9 @@ internal sealed class FailoverSteps(
         {
             FailoverPhase.Stopping => Advance(FailoverPhase.Stopped, WhyBlocked()) with { Moves = HandOver() },
             FailoverPhase.Stopped or FailoverPhase.Standby => Stay() with { Moves = HandOver() },
-            FailoverPhase.Returning => Advance(FailoverPhase.Ready, WhyUnheard(active)),
-            FailoverPhase.Returned => Advance(FailoverPhase.Ended, WhyUnheard(active)),
-            _ => Stay(WhyUnheard(active) ?? $"waiting for {active} to take the next step"),
+            FailoverPhase.Returning => Advance(FailoverPhase.Ready, WhyNotInSync(active)),
+            FailoverPhase.Returned => Advance(FailoverPhase.Ended, WhyNotInSync(active)),
+            _ => Stay(WhyNotInSync(active) ?? $"waiting for {active} to take the next step"),
         };
 
     private FailoverStep Stay(string? why = null) => new(failover.Phase, [], why);
@@ -122,10 +124,10 @@ internal sealed class FailoverSteps(
     private FailoverStep Advance(FailoverPhase next, string? obstacle, IEnumerable<HomeMove>? moves = null) =>
         obstacle is null ? new(next, moves ?? []) : Stay(obstacle);
 
-    private bool TakesSteps(string site) => PageFeatures.Of(SiteRow.Read(rows, site)?.Format).Failovers;
+    private bool SupportsFailovers(string site) => PageFeatures.Of(SiteRow.Read(rows, site)?.Format).Failovers;
 
     /// <summary>Null once a site knows of this phase, and all that it had written by then is here.</summary>
-    private string? WhyUnheard(string site)
+    private string? WhyNotInSync(string site)
     {
         var link = linkOf(site);
         if (link is not { Fault: null })
@@ -138,12 +140,13 @@ internal sealed class FailoverSteps(
             return $"{self} has yet to catch up with {site}";
         }
 
-        var hasHeard = !TakesSteps(site) || head.Failovers?.Contains(failover) == true;
+        var hasHeard = !SupportsFailovers(site) || head.Failovers?.Contains(failover) == true;
         return hasHeard ? null : $"{site} has yet to hear from {self}";
     }
 
     /// <summary>
-    /// A third site may have writes of the lost one that are missing here, and may still forward to it.
+    /// Why a forced failover must still wait. A third site may have writes of the lost one that are missing here, and
+    /// may still forward to it. Sites whose links have failed are not waited for.
     /// </summary>
     private string? WhyNotForce()
     {
@@ -156,7 +159,7 @@ internal sealed class FailoverSteps(
                 continue;
             }
 
-            if (isInGrace && (WhyUnheard(name) ?? (name == failover.Site ? WhyHomesRemain() : null)) is { } why)
+            if (isInGrace && (WhyNotInSync(name) ?? (name == failover.Site ? WhyHomesRemain() : null)) is { } why)
             {
                 return why;
             }
@@ -166,9 +169,11 @@ internal sealed class FailoverSteps(
                 return $"{self} has yet to catch up with {name}";
             }
 
-            // A third site that can't relay all guards puts the lost one's first once it knows of the failover.
-            var relays = name != failover.Site && site.Format >= PageFormats.Sixth && age.Duration() < _maxBacklogAge;
-            if (relays && WhyUnheard(name) is { } unheard)
+            // Wait briefly until a third site knows of the failover. If it can't relay all lock guards, it then sends
+            // those of the lost site first.
+            var relaysGuards =
+                name != failover.Site && site.Format >= PageFormats.Sixth && age.Duration() < _maxBacklogAge;
+            if (relaysGuards && WhyNotInSync(name) is { } unheard)
             {
                 return unheard;
             }
@@ -178,14 +183,13 @@ internal sealed class FailoverSteps(
     }
 
     private string? WhyHomesRemain() =>
-        Tables.Find(table => table.Definition.Homes.Any(home => home.Site == failover.Site)) is { } left
+        Tables.Find(table => table.Definition.HasHomeAt(failover.Site)) is { } left
             ? $"{failover.Site} is still the home site for rows of {left.Name}"
             : null;
 
     /// <summary>A blocked home may lack writes of its rows, so it can neither write them nor hand them over.</summary>
     private string? WhyBlocked() =>
-        Tables.Find(table => table.Definition.Sharing.IsHeld && table.Definition.Homes.Any(home => home.Site == self))
-            is { } blocked
+        Tables.Find(table => table.Definition.Sharing.IsHeld && table.Definition.HasHomeAt(self)) is { } blocked
             ? $"{self} has yet to synchronize {blocked.Name} with all its sites"
             : null;
 
@@ -198,11 +202,11 @@ internal sealed class FailoverSteps(
 
         // The site may have been away again since it was ready, and writes would stop for that backlog.
         var link = linkOf(failover.Site);
-        var isNear =
+        var hasSmallBacklog =
             link is { Confirmed: { } confirmed }
             && link.AdvertisedTables.All(static table => table.CopiedRequesterBase != 0)
             && SiteBacklog.Of(rows, Tables, confirmed, local.Now).Age < _maxBacklogAge;
-        return isNear ? WhyBlocked() : $"{failover.Site} has yet to catch up";
+        return hasSmallBacklog ? WhyBlocked() : $"{failover.Site} has yet to catch up";
     }
 
     private IEnumerable<HomeMove> Take() => Move((_, home) => home.Site == failover.Site, self, from: null);
@@ -223,7 +227,7 @@ internal sealed class FailoverSteps(
         );
     }
 
-    /// <summary>A block would wait for the lost site.</summary>
+    /// <summary>Lets a moved home write at once. A blocked one would wait for the lost site.</summary>
     private static HomeMove Unblocked(HomeMove move) =>
         move with
         {

@@ -1,10 +1,7 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
-using System.Globalization;
 using System.Text;
-using System.Text.Json;
 using RaftCluster.Node.Core.Identity;
-using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Locks;
 using RaftCluster.StateMachine.Sites;
@@ -12,81 +9,17 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// Builds this site's offers (<see cref="Handover"/>) for the heads of pages, and stores those of others.
+/// Builds the offer (<see cref="Handover"/>) that this site sends to another in the head of each page. It has the
+/// guards of this site's locks: the key prefixes that only a lock's holder may write. A site that takes over in a
+/// failover needs those to keep protecting the rows. <see cref="ReceivedOffers"/> stores the offers of other sites.
 /// </summary>
 internal sealed class HandoverOffers(LocalSite local)
 {
     /// <summary>A site's own lists always fit, however they are escaped. Relayed ones get the rest.</summary>
-    private const int MaxBytes = 2 << 20;
+    public const int MaxBytes = 2 << 20;
 
-    private const int MaxReplaced = 8;
-
-    private readonly ConcurrentDictionary<
-        string,
-        (long Revision, (long Time, long Revision) AsOf, string? Text)
-    > _built = new(StringComparer.Ordinal);
-
-    /// <summary>Stores the offer in a head, if it is newer than the stored one.</summary>
-    /// <remarks>
-    /// Each stored offer changes what this site relays, and the stores must end whichever nodes respond.
-    /// So a stored offer never goes back: neither to an earlier page, nor to an earlier position of the same guards.
-    /// </remarks>
-    public static async Task StoreAsync(LocalSite local, SiteRow site, PageHead head, CancellationToken stop)
-    {
-        // A node of that site that lags has an earlier offer.
-        var isOutdated = head.Site.Id == site.Id && head.Revision < site.Position;
-        if (isOutdated || !Writable.At(local.Consensus.StateVersion).Handovers)
-        {
-            return;
-        }
-
-        var (key, offer) = (Handover.OfferKey(site.Name), Encoding.UTF8.GetBytes(head.Offer ?? ""));
-        using (var rows = local.Store.Read())
-        {
-            var stored = rows.Get(SystemTables.Sites, key, rows.Position.Revision)?.Value ?? default;
-            if (Handover.IsCopy(stored.Span, offer))
-            {
-                return;
-            }
-
-            if (offer.Length > MaxBytes || !IsValid(offer))
-            {
-                throw new LinkException(LinkReason.Malformed, "the remote site reports invalid lock guards");
-            }
-
-            // A lower revision at a later time comes from a rollback, not from a node that lags.
-            var known = Handover.Read(stored.Span);
-            if (
-                known.Own.History == HistoryOf(head.Site)
-                && head.Revision < known.Seen.Revision
-                && head.Time <= known.Seen.Time
-            )
-            {
-                return;
-            }
-
-            // During a failover the old offer stays, so that the standby's first one shows which guards it has dropped.
-            var state = Handover.Of(rows.Get(SystemTables.Sites, Handover.StateKey(site.Name), rows.Position.Revision));
-            var next = KeepLaterPosition(Handover.Read(offer), known.Own) with
-            {
-                Seen = known.Seen,
-                Replaces = FindReplaced(site, head, known),
-            };
-            if (offer.Length == 0 ? state.Since > 0 : !IsNews(rows, next, stored.Span))
-            {
-                return;
-            }
-
-            offer = offer.Length == 0 ? offer : (next with { Seen = (head.Time, head.Revision) }).ToJson();
-        }
-
-        await local.StoreOfferAsync(
-            offer.Length == 0
-                ? new Operation.Delete(SystemTables.Sites, key)
-                : new Operation.Put(SystemTables.Sites, key, offer, SystemTables.ContentType),
-            stop
-        );
-    }
+    /// <summary>The last offer to each site.</summary>
+    private readonly ConcurrentDictionary<string, CachedOffer> _built = new(StringComparer.Ordinal);
 
     /// <summary>The current offer to a site; null if there is nothing to offer.</summary>
     public string? To(string site)
@@ -104,7 +37,7 @@ internal sealed class HandoverOffers(LocalSite local)
             // A new position for unchanged guards would make the sites store each other's offers without end.
             var at = rows.Position;
             var asOf = offer.AsOf.Revision < local.Store.SiteRevisions.Guards ? (at.Time, at.Revision) : offer.AsOf;
-            _built[site] = offer = (at.Revision, asOf, Build(rows, site, asOf));
+            _built[site] = offer = new(at.Revision, asOf, Build(rows, site, asOf));
         }
 
         return offer.Text;
@@ -124,82 +57,12 @@ internal sealed class HandoverOffers(LocalSite local)
 
     private static string NameOf(Row row) => Encoding.UTF8.GetString(row.Key.Span);
 
-    /// <summary>The ids that a site had before the one in its head. The stored offer outlasts its removal.</summary>
-    private static ImmutableArray<string> FindReplaced(SiteRow site, PageHead head, Handover known)
-    {
-        var current = HistoryOf(head.Site);
-        if (known.Own.History == current)
-        {
-            return known.Replaces;
-        }
-
-        var earlier = known
-            .Replaces.Append(known.Own.History)
-            .Append(site.Id == 0 ? null : SiteIds.Text(site.Id))
-            .Except([current])
-            .OfType<string>();
-        return site.HasRetired(head.Site.Id) ? [] : [.. earlier.TakeLast(MaxReplaced)];
-    }
-
-    private static bool IsNews(IRowReader rows, Handover offer, ReadOnlySpan<byte> stored)
-    {
-        if (stored.IsEmpty)
-        {
-            // An empty list matters only if it can replace an older one.
-            var offers = KeyRange.Prefix(Handover.OfferPrefix.ToArray());
-            return offer is not { MinFence: 0, Guards.IsEmpty: true, Relayed.IsEmpty: true, Replaces.IsEmpty: true }
-                || rows.Range(SystemTables.Sites, offers, rows.Position.Revision).Any();
-        }
-
-        return !stored.SequenceEqual(offer.ToJson());
-    }
-
-    /// <summary>The nodes of a site give different positions for the same guards, and each of them is true.</summary>
-    private static Handover KeepLaterPosition(Handover offer, GuardList known) =>
-        offer.Own.History == known.History
-        && offer.Own.AsOf.CompareTo(known.AsOf) < 0
-        && offer.Own.Tables.SequenceEqual(known.Tables)
-        && offer.Guards.SequenceEqual(known.Guards)
-            ? offer with
-            {
-                Own = known,
-            }
-            : offer;
-
-    private static string? HistoryOf(OwnSite? site) => site?.Id.ToString("x16", CultureInfo.InvariantCulture);
-
-    /// <summary>The state machine parses an offer, and uses its locks' names as keys.</summary>
-    private static bool IsValid(byte[] offer)
-    {
-        try
-        {
-            var read = Handover.Read(offer);
-            var lists = read.Relayed.Add(read.Own);
-            return read.MinFence >= 0
-                && lists.All(static list => list is { Guards.Length: <= Handover.MaxListed, Hops: >= 0 })
-                && lists
-                    .SelectMany(static list => list.Guards)
-                    .All(static one =>
-                        Encoding.UTF8.GetByteCount(one.Lock) is > 0 and <= FieldLimits.MaximumKeyLength
-                        && one.Guard.Table != TableNames.KeyValue
-                        && TableNames.IsValid(one.Guard.Table)
-                        && Encoding.UTF8.GetByteCount(one.Guard.Prefix) <= FieldLimits.MaximumKeyLength
-                    );
-        }
-        catch (Exception malformed)
-            when (malformed is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
-        {
-            return false;
-        }
-    }
-
     private string? Build(IRowReader rows, string site, (long Time, long Revision) asOf)
     {
         var revision = rows.Position.Revision;
         var state = Handover.Of(rows.Get(SystemTables.Sites, Handover.StateKey(site), revision));
-        var tables = SitePageBuilder
-            .SharedTables(rows, local.Definitions)
-            .Where(table => table.Definition.Sites.Contains(site))
+        var tables = local
+            .Definitions.SharedWith(rows, site)
             .ToDictionary(static table => table.Name, static table => table.Definition.Sites, StringComparer.Ordinal);
         var guards = OwnGuards(rows)
             .Where(one => tables.ContainsKey(one.Guard.Table))
@@ -207,12 +70,13 @@ internal sealed class HandoverOffers(LocalSite local)
             .ToList();
         var listed = Handover.Fit(guards);
 
+        // A list that is cut short is complete for no table, and so replaces no older list.
         var isPartial = guards.Count > listed.Length;
         var offer = state with
         {
             Own = new GuardList
             {
-                History = HistoryOf(OwnSite.Read(rows)),
+                History = OwnSite.Read(rows) is { } self ? SiteIds.Text(self.Id) : null,
                 AsOf = asOf,
                 Tables = isPartial ? [] : [.. tables.Keys.Take(Handover.MaxListed)],
                 Guards = listed,
@@ -242,8 +106,8 @@ internal sealed class HandoverOffers(LocalSite local)
     }
 
     /// <summary>
-    /// This site may be unreachable by the time of a failover, so it always relays. In case not all lists fit, those of
-    /// a site that the receiver has taken over go first.
+    /// The guards of third sites, which this site passes on. It does so before any failover, because it may be
+    /// unreachable by then. Not all lists may fit, so those of a site that the receiver has taken over go first.
     /// </summary>
     /// <param name="tables">The tables that are shared with the receiver, and their sites.</param>
     private static IEnumerable<GuardList> FindRelayed(
@@ -253,19 +117,23 @@ internal sealed class HandoverOffers(LocalSite local)
     )
     {
         var (self, failovers) = (OwnSite.Read(rows)?.Name, KnownFailovers.Read(rows));
-        var thirds = tables
+        var thirdSites = tables
             .Values.SelectMany(static sites => sites)
             .Where(site => site != receiver && site != self)
             .Distinct()
             .ToList();
 
         // The limit on hops ends a list that only circulates, such as that of a site which was replaced.
-        return ListsFrom(rows, thirds)
-            .Where(list => list.Hops < thirds.Count && thirds.Contains(list.Site!))
+        return ListsFrom(rows, thirdSites)
+            .Where(list => list.Hops < thirdSites.Count && thirdSites.Contains(list.Site!))
             .Select(list => list.Only(tables.ContainsKey) with { Hops = list.Hops + 1 })
             .GroupBy(static list => list.Site!)
             .OrderByDescending(lists => failovers.HasTakenOver(receiver, lists.Key))
             .ThenBy(static lists => lists.Key, StringComparer.Ordinal)
             .SelectMany(static lists => GuardList.Newest(lists));
     }
+
+    /// <param name="Revision">The revision at which it was built.</param>
+    /// <param name="AsOf">The position at which its own guards were first read.</param>
+    private readonly record struct CachedOffer(long Revision, (long Time, long Revision) AsOf, string? Text);
 }

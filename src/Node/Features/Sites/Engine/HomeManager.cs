@@ -189,11 +189,6 @@ internal sealed class HomeManager(LocalSite local, Func<string, LinkState?> link
         }
 
         using var rows = local.Store.Read();
-        return
-        [
-            .. SitePageBuilder
-                .SharedTables(rows, local.Definitions)
-                .Where(static table => !table.Definition.Homes.IsEmpty),
-        ];
+        return [.. local.Definitions.Shared(rows).Where(static table => !table.Definition.Homes.IsEmpty)];
     }
 }

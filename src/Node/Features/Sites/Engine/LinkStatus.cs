@@ -36,6 +36,8 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
     /// <summary>The link's status. Safe to read from any thread.</summary>
     public LinkState State { get; private set; } = LinkState.NotContacted(time);
 
+    private long BestKnownCaughtUpAt => _knowsLag ? State.CaughtUpAt : _storedAt ?? State.CaughtUpAt;
+
     /// <param name="lacksRows">
     /// Whether the copy brings rows. A copy back from a site that was just filled does not.
     /// </param>
@@ -44,17 +46,13 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
 
     /// <param name="now">This site's clock, in microseconds since 1970.</param>
     public void NoteStoredPosition(SiteRow site, long now) =>
-        _storedAt ??= site.Mark is { } mark ? Ago(Between(mark.Time, now)) : null;
+        _storedAt ??= site.Mark is { } mark ? TimestampOfAge(Between(mark.Time, now)) : null;
 
     /// <summary>Without a response, everything after the stored position may be missing.</summary>
     public void NoteFailure(LinkException fault)
     {
         ReportFault(fault);
-        State = State with
-        {
-            Failures = State.Failures + 1,
-            CaughtUpAt = _knowsLag ? State.CaughtUpAt : _storedAt ?? State.CaughtUpAt,
-        };
+        State = State with { Failures = State.Failures + 1, CaughtUpAt = BestKnownCaughtUpAt };
     }
 
     /// <summary>
@@ -70,8 +68,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
 
         if (head.Next == PageHead.Compacted)
         {
-            var caughtUpAt = _knowsLag ? State.CaughtUpAt : _storedAt ?? State.CaughtUpAt;
-            State = State with { IsFarBehind = true, HasMissedHistory = true, CaughtUpAt = caughtUpAt };
+            State = State with { IsFarBehind = true, HasMissedHistory = true, CaughtUpAt = BestKnownCaughtUpAt };
         }
         else if (head.FirstTime is { } first && AgeOf(first, head) is var age && age > FarLag)
         {
@@ -79,7 +76,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
             {
                 IsFarBehind = true,
                 Behind = head.Revision - (head.Before?.Revision ?? site.Position),
-                CaughtUpAt = State.Fault?.Reason == LinkReason.Definition ? State.CaughtUpAt : Ago(age),
+                CaughtUpAt = State.Fault?.Reason == LinkReason.Definition ? State.CaughtUpAt : TimestampOfAge(age),
             };
             _knowsLag = true;
         }
@@ -124,34 +121,19 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
     /// <param name="tableToCopy">A table that still awaits its initial copy; null for none.</param>
     public void NoteApplied(PageHead head, List<LinkedTable> followed, string? tableToCopy)
     {
-        var now = time.GetTimestamp();
         // head.Revision is the other site's newest revision, and head.Next the first that this link has not applied.
         var revisionsBehind = head.Revision - head.Next + 1;
         var isAtNewest = revisionsBehind == 0;
-        var hasPassedTarget = head.Next > _catchUpTarget.Revision;
-
-        // With a fault or a pending copy, some table lacks changes, whatever the link's position.
-        var followsAllTables = State.Fault is null && tableToCopy is null;
-        var caughtUpAt = State.CaughtUpAt;
 
         // The oldest write that is missing is no older than the last one that has arrived.
         var lag =
             isAtNewest ? TimeSpan.Zero
             : head.Last is { } last ? AgeOf(last.Time, head)
             : (TimeSpan?)null;
-        if (followsAllTables && lag is { } known)
-        {
-            caughtUpAt = _knowsLag ? Math.Max(caughtUpAt, Ago(known)) : Ago(known);
-            _knowsLag = true;
-        }
 
-        if (followsAllTables && (isAtNewest || hasPassedTarget))
-        {
-            // The link has caught up as of now, or as of the target's time.
-            caughtUpAt = isAtNewest ? now : Math.Max(caughtUpAt, _catchUpTarget.At);
-            _catchUpTarget = (head.Revision, now);
-        }
-
+        // With a fault or a pending copy, some table lacks changes, whatever the link's position.
+        var caughtUpAt =
+            State.Fault is null && tableToCopy is null ? AdvanceCaughtUpAt(head, lag, isAtNewest) : State.CaughtUpAt;
         State = State with
         {
             Behind = revisionsBehind,
@@ -167,6 +149,25 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
             CaughtUpHead = isAtNewest ? WithOnlyTables(head, followed) : State.CaughtUpHead,
             CaughtUpHeadAt = isAtNewest ? State.LastResponseAt : State.CaughtUpHeadAt,
         };
+    }
+
+    /// <summary>The latest timestamp as of which the link has all changes: by its lag, or by its target.</summary>
+    private long AdvanceCaughtUpAt(PageHead head, TimeSpan? lag, bool isAtNewest)
+    {
+        var (now, caughtUpAt) = (time.GetTimestamp(), State.CaughtUpAt);
+        if (lag is { } known)
+        {
+            caughtUpAt = _knowsLag ? Math.Max(caughtUpAt, TimestampOfAge(known)) : TimestampOfAge(known);
+            _knowsLag = true;
+        }
+
+        if (isAtNewest || head.Next > _catchUpTarget.Revision)
+        {
+            caughtUpAt = isAtNewest ? now : Math.Max(caughtUpAt, _catchUpTarget.At);
+            _catchUpTarget = (head.Revision, now);
+        }
+
+        return caughtUpAt;
     }
 
     /// <summary>
@@ -203,7 +204,8 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
     private static TimeSpan Between(long then, long now) =>
         TimeSpan.FromMicroseconds(now - Math.Min(Math.Max(0, then), now));
 
-    private long Ago(TimeSpan age) => time.GetTimestamp() - (long)(age.TotalSeconds * time.TimestampFrequency);
+    private long TimestampOfAge(TimeSpan age) =>
+        time.GetTimestamp() - (long)(age.TotalSeconds * time.TimestampFrequency);
 
     [LoggerMessage(2301, LogLevel.Warning, "the link to the site {Site} is stalled: {Why}")]
     private static partial void LogWaits(ILogger log, string site, string why);

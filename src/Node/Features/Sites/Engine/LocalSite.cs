@@ -113,7 +113,7 @@ internal sealed partial record LocalSite(
             ChangedDefaults = definition.IsFree ? [] : ChangedDefaults.After(before, definition),
             IsEnsured = known is { Definition.IsEnsured: true },
             FormerColumns = Writable.At(Consensus.StateVersion).EnsuredTables
-                ? FormerColumn.LostAsIn(
+                ? FormerColumn.WithOmissionsOf(
                     definition,
                     FormerColumn.After(before, definition, Store.Applied.Revision, named: null)
                 )

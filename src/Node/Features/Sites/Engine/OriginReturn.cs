@@ -77,7 +77,7 @@ internal sealed record OriginReturn(ulong Origin, LinkPosition Before, long Time
     private bool HasWritesAfter(IRowReader rows, Definitions definitions, long revision, long time)
     {
         var isRetained = revision >= Math.Max(1, rows.OldestRevision);
-        foreach (var table in SitePageBuilder.SharedTables(rows, definitions))
+        foreach (var table in definitions.Shared(rows))
         {
             // In each table, a site writes under a variant of its origin.
             var origin = SiteNames.OriginInSharing(Origin, table.Definition.Sharing.Base);

@@ -73,9 +73,7 @@ internal static class SharedLeases
     public static bool MayMissExpiredWrites(LocalSite local)
     {
         using var rows = local.Store.Read();
-        var sites = SitePageBuilder
-            .SharedTables(rows, local.Definitions)
-            .SelectMany(static table => table.Definition.Sites);
+        var sites = local.Definitions.Shared(rows).SelectMany(static table => table.Definition.Sites);
         return !PageFeatures.Of(PageFormats.OfAll(rows, sites.Distinct())).LateErasure
             && ExpiryLeases.WithReplicatedDeadline(rows).Any();
     }

@@ -81,7 +81,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows);
         var found = new List<(Table, SweepLimit)>();
-        foreach (var table in SitePageBuilder.SharedTables(rows, local.Definitions))
+        foreach (var table in local.Definitions.Shared(rows))
         {
             var heads = table.Definition.Sites.Where(site => site != self?.Name).Select(caughtUpHead).ToList();
 #if CHAOS

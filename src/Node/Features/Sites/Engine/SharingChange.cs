@@ -326,7 +326,7 @@ internal static class SharingChange
         }
 
         // With two sites the sharing ends for both, and no home is left behind.
-        var leavesHomeBehind = before.Sites.Length > 2 && before.Homes.Any(home => home.Site == self);
+        var leavesHomeBehind = before.Sites.Length > 2 && before.HasHomeAt(self);
         if (leavesHomeBehind)
         {
             return new ValidationError(

@@ -57,7 +57,7 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
     public static long? OldestNeeded(IRowReader rows)
     {
         var sites = SiteRow.ReadAll(rows).Others;
-        var tables = sites.IsEmpty ? [] : SitePageBuilder.SharedTables(rows, new Definitions()).ToList();
+        var tables = sites.IsEmpty ? [] : new Definitions().Shared(rows).ToList();
         return sites.Min(site =>
             NeededAfter(tables.FindAll(table => table.Definition.Sites.Contains(site.Name)), site.Confirmed)
         );

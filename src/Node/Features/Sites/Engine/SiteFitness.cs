@@ -4,64 +4,67 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// Judges on the leader whether clients of shared tables should come to this site. A site that can't be reached counts
-/// against it only if writes wait for that site. The same goes for a standby: the site that is left must serve.
+/// Decides on the leader whether a load balancer should send clients of shared tables to this site: the check
+/// <c>sites</c> of <c>/readyz</c>. It collects this site's obstacles, such as replication lag. The worst one is its
+/// <see cref="SiteStanding"/>, which it publishes so that the sites can compare themselves.
 /// </summary>
 /// <remarks>
-/// A site that is catching up sends its clients away only if another site has a better <see cref="SiteStanding"/>. So
-/// when a partition heals and all sites lag, all keep serving, until one of them has caught up. A site that has kept
-/// serving ranks above one that returns, because it has the writes that clients have made since.
+/// A site that is catching up sends its clients away only if another site has a better standing. So when a partition
+/// heals and all sites lag, all keep serving, until one of them has caught up. A site that has kept serving ranks above
+/// one that returns, because it has the writes that clients have made since. An unreachable site or a standby is an
+/// obstacle only if writes here wait for it, because the site that is left must serve.
 /// </remarks>
 internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> linkOf)
 {
     private const long NotServing = -1;
 
     /// <summary>A link usually has its first page by then, so that an election stores no standing.</summary>
-    private static readonly TimeSpan _startOfLink = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _linkStartTime = TimeSpan.FromSeconds(1);
 
     /// <summary>A link retries within a second, so a site that fails for longer has probably stopped serving.</summary>
     private static readonly TimeSpan _maxFailure = TimeSpan.FromSeconds(2);
 
     private readonly SharedRevision _sharedRevision = new(local.Store);
 
-    /// <summary>The term of the last verdict, if that was fit.</summary>
+    /// <summary>The Raft term of the last check, if this site passed it, and so presumably has clients.</summary>
     private long _servingInTerm = NotServing;
 
     /// <returns>Null if the site is fit.</returns>
-    public string? WhyUnfit(IRowReader rows) => Judge(rows).WhyUnfit;
+    public string? WhyUnfit(IRowReader rows) => Evaluate(rows).WhyUnfit;
 
     /// <summary>Stores a change of this site's standing, for the other sites. It runs at each poll.</summary>
     public Task PublishAsync(CancellationToken stop)
     {
         using var rows = local.Store.Read();
-        var standing = Judge(rows).Standing;
+        var standing = Evaluate(rows).Standing;
         var isDue =
             standing != StandingRow.Read(rows)
             && Writable.At(local.Consensus.StateVersion).Standings
             && SiteRow
                 .ReadAll(rows)
-                .Others.All(site => local.Time.GetElapsedTime(LinkTo(site).StartedAt) >= _startOfLink);
+                .Others.All(site => local.Time.GetElapsedTime(LinkTo(site).StartedAt) >= _linkStartTime);
         return isDue ? local.ProposeAsync(StandingRow.ToWrite(standing), stop) : Task.CompletedTask;
     }
 
-    private (SiteStanding Standing, string? WhyUnfit) Judge(IRowReader rows)
+    private (SiteStanding Standing, string? WhyUnfit) Evaluate(IRowReader rows)
     {
         var failovers = KnownFailovers.Read(rows);
         var sites = SiteRow.ReadAll(rows).Others;
-        var serving = sites.Where(site => failovers.Of(site.Name)?.IsStandby != true).ToList();
+        var activeSites = sites.Where(site => failovers.Of(site.Name)?.IsStandby != true).ToList();
         var term = local.Consensus.LedTerm;
         var isServing = Volatile.Read(ref _servingInTerm) == term;
         var obstacles = sites
             .Select(FindSuspension)
-            .Concat(serving.Select(site => FindLag(site, isServing)))
-            .Append(FindHeldHomes(rows, failovers))
+            .Concat(activeSites.Select(site => FindLag(site, isServing)))
+            .Append(FindBlockedHomes(rows, failovers))
             .OfType<Obstacle>()
             .ToList();
         var standing = obstacles.Select(static one => one.Standing).DefaultIfEmpty().Max();
+        // The check fails on a standby, for an obstacle that is decisive by itself, or if another site is better.
         var why = failovers.StandbyOf is { } active
             ? $"this site is a standby, and {active} has taken over"
-            : obstacles.Find(one => IsDecisive(one, serving))?.Why;
-        if (why is null && obstacles.Count > 0 && serving.Exists(site => IsBetter(rows, site, standing, isServing)))
+            : obstacles.Find(one => IsDecisive(one, activeSites))?.Why;
+        if (why is null && obstacles.Count > 0 && activeSites.Exists(site => IsBetter(rows, site, standing, isServing)))
         {
             why = obstacles.First(one => one.Standing == standing).Why;
         }
@@ -74,11 +77,11 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
     /// <remarks>
     /// A site that does not respond may be serving. But if another site waits too, that one is probably lost.
     /// </remarks>
-    private bool IsDecisive(Obstacle obstacle, List<SiteRow> serving) =>
+    private bool IsDecisive(Obstacle obstacle, List<SiteRow> activeSites) =>
         obstacle.Standing == SiteStanding.Blocked
         || (
             obstacle.Standing == SiteStanding.Waiting
-            && !serving.Exists(site => Responds(site) && LinkTo(site).Standing >= SiteStanding.Waiting)
+            && !activeSites.Exists(site => Responds(site) && LinkTo(site).Standing >= SiteStanding.Waiting)
         );
 
     /// <summary>Whether clients are better off at another site.</summary>
@@ -98,6 +101,7 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
             return false;
         }
 
+        // The other site reports a better standing, but that may be outdated. If it must copy rows, this one stays.
         // A copy after a compaction only updates the tables, while a first one leaves them nearly empty.
         var hasRows = own == SiteStanding.LaggingInService || link.HasMissedHistory;
         if (isServing && hasRows && MustCopy(rows, link, confirmed))
@@ -105,14 +109,16 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
             return false;
         }
 
+        // This site lacks whole rows, so any reachable site is better.
         if (own >= SiteStanding.CopyingInService)
         {
             return !link.IsSilent(site, local.Time);
         }
 
-        // The confirmation is as old as the response that brought it.
-        var silence = local.Time.GetElapsedTime(respondedAt);
-        return Responds(site) && !(isServing && AgeOfUnconfirmed(rows, site, confirmed) - silence > LinkStatus.FarLag);
+        // Estimate the other site's lag. Its confirmation is as old as the response that brought it.
+        var responseAge = local.Time.GetElapsedTime(respondedAt);
+        var lagsToo = isServing && AgeOfUnconfirmed(rows, site, confirmed) - responseAge > LinkStatus.FarLag;
+        return Responds(site) && !lagsToo;
     }
 
     private bool Responds(SiteRow? site) =>
@@ -133,9 +139,7 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
             return TimeSpan.Zero;
         }
 
-        var tables = SitePageBuilder
-            .SharedTables(rows, local.Definitions)
-            .Where(table => table.Definition.Sites.Contains(site.Name));
+        var tables = local.Definitions.SharedWith(rows, site.Name);
         return SiteBacklog.Of(rows, [.. tables], confirmed, Math.Max(local.Now, rows.Position.Time)).Age;
     }
 
@@ -146,16 +150,17 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
             ? new(SiteStanding.Blocked, $"this site was restored, and its link to {site.Name} is suspended")
             : null;
 
-    private Obstacle? FindHeldHomes(IRowReader rows, KnownFailovers failovers)
+    /// <summary>After a restore, a site may not write its own rows until it has caught up with all others.</summary>
+    private Obstacle? FindBlockedHomes(IRowReader rows, KnownFailovers failovers)
     {
         if (!local.Store.HasHomes || OwnSite.Read(rows)?.Name is not { } self)
         {
             return null;
         }
 
-        var sites = SitePageBuilder
-            .SharedTables(rows, local.Definitions)
-            .Where(table => table.Definition.Sharing.IsHeld && table.Definition.Homes.Any(home => home.Site == self))
+        var sites = local
+            .Definitions.Shared(rows)
+            .Where(table => table.Definition.Sharing.IsHeld && table.Definition.HasHomeAt(self))
             .SelectMany(static table => table.Definition.Sites)
             .ToHashSet(StringComparer.Ordinal);
         if (sites.Count == 0)

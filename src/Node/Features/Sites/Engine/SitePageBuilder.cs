@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Collections.Immutable;
-using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
@@ -70,7 +69,7 @@ internal sealed partial class SitePageBuilder
     {
         _rows = rows;
         _requesterId = requesterId;
-        var shared = SharedTables(rows, definitions).ToLookup(table => table.Definition.Sites.Contains(requester.Name));
+        var shared = definitions.Shared(rows).ToLookup(table => table.Definition.Sites.Contains(requester.Name));
         var sharedWithRequester = shared[true];
         var sharedWithOthersOnly = shared[false];
         _tables = sharedWithRequester.ToDictionary(static table => table.Name, StringComparer.Ordinal);
@@ -114,12 +113,6 @@ internal sealed partial class SitePageBuilder
 
     /// <summary>A clock's time in microseconds since 1970.</summary>
     public static long Now(TimeProvider clock) => UnixTime.ToMicroseconds(clock.GetUtcNow());
-
-    /// <summary>All shared tables.</summary>
-    public static IEnumerable<Table> SharedTables(IRowReader rows, Definitions definitions) =>
-        rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
-            .Select(row => definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
-            .Where(static table => !table.Definition.Sites.IsEmpty);
 
     /// <summary>Reads a page with a <see cref="TablePageReader"/>.</summary>
     /// <param name="after">The bookmark at which the previous page ended; empty for the first.</param>

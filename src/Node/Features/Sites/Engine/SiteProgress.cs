@@ -43,9 +43,7 @@ internal sealed class SiteProgress
         _failovers = KnownFailovers.Read(rows);
         _nameAsOwner = own is not null && _failovers.Of(own.Name) is null ? own.Name : null;
         _links = [.. others.Select(site => new Link(site, _failovers))];
-        _sharedTables = SitePageBuilder
-            .SharedTables(rows, definitions)
-            .ToDictionary(static table => table.Name, StringComparer.Ordinal);
+        _sharedTables = definitions.Shared(rows).ToDictionary(static table => table.Name, StringComparer.Ordinal);
         var names = _sharedTables
             .Values.SelectMany(static table => table.Definition.Sites)
             .Concat(_links.Select(static link => link.Site.Name))

@@ -178,7 +178,7 @@ internal sealed class SiteService : IAsyncDisposable
     {
         var sites = SiteRow.ReadAll(rows).Others;
         var found = new List<SiteStatus>();
-        var tables = sites.IsEmpty ? [] : SitePageBuilder.SharedTables(rows, _local.Definitions).ToList();
+        var tables = sites.IsEmpty ? [] : _local.Definitions.Shared(rows).ToList();
         foreach (var site in sites)
         {
             var state = LinkOf(site.Name) ?? LinkState.NotContacted(_local.Time);

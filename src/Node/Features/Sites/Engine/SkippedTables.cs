@@ -18,9 +18,8 @@ internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> Fir
     public static SkippedTables? Find(LocalSite local, OwnSite self, PageHead head, List<LinkedTable> compared)
     {
         using var rows = local.Store.Read();
-        var localTables = SitePageBuilder
-            .SharedTables(rows, local.Definitions)
-            .Where(table => table.Definition.Sites.Contains(head.Site.Name))
+        var localTables = local
+            .Definitions.SharedWith(rows, head.Site.Name)
             .Select(static table => table.Name)
             .ToHashSet(StringComparer.Ordinal);
         var remoteTables = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);

@@ -235,7 +235,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             return null;
         }
 
-        if (others.IsEmpty && !SitePageBuilder.SharedTables(rows, local.Definitions).Any())
+        if (others.IsEmpty && !local.Definitions.Shared(rows).Any())
         {
             return null;
         }
@@ -283,7 +283,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
 
         // Wait for every linked site, even one that shares no table: the rollback may have erased the change that
         // shared one with it.
-        var tables = SitePageBuilder.SharedTables(rows, local.Definitions).ToList();
+        var tables = local.Definitions.Shared(rows).ToList();
         var hasCaughtUpWithAll = SiteRow.ReadAll(rows).Others.All(site => linkOf(site.Name)?.CaughtUpHead is not null);
         if (!hasCaughtUpWithAll || !tables.TrueForAll(table => HasAllWritesOf(table, self)))
         {

@@ -5,10 +5,14 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// Gives a table the <see cref="DefinitionChanges"/> of another site. What those don't cover is left to the editions
-/// (<see cref="DefinitionChooser"/>): the order of the sites, a site that leaves, and the changes that were made while
-/// a site had an older release.
+/// Merges the changes that two sites have made to a shared table's definition. If one site adds the column a while the
+/// other adds b, both end up with a and b. Each site records its <see cref="DefinitionChanges"/>, and this class
+/// applies their union. <see cref="DefinitionSync"/> calls it for each table that the other site advertises.
 /// </summary>
+/// <remarks>
+/// The rest is decided by the edition, a definition's version number (<see cref="DefinitionChooser"/>): the order of
+/// the sites, a site that leaves, and the changes that were made while a site had an older release.
+/// </remarks>
 internal sealed class UnitedDefinitions(LocalSite local)
 {
     /// <summary>Stores the union of both sites' changes.</summary>
@@ -26,7 +30,7 @@ internal sealed class UnitedDefinitions(LocalSite local)
         if (
             table is not { Definition: { Sites.IsEmpty: false } here }
             || here.Sharing.Changes == advertised.Changes
-            || !BothUnite(self, head)
+            || !BothRecordChanges(self, head)
             || (here.IsFree, here.Key, here.Conflicts) != (remote.IsFree, remote.Key, remote.Conflicts)
         )
         {
@@ -34,24 +38,25 @@ internal sealed class UnitedDefinitions(LocalSite local)
         }
 
         // Tables that were defined independently, for different owners, have no common ancestor.
-        var (isSameTable, isEmpty) = Compare(table, advertised, remote);
+        var (isSameTable, isEmpty) = ReadFacts(table, advertised, remote);
         if (!isSameTable && here.Sites[0] != remote.Sites[0])
         {
             return (table, remote);
         }
 
-        var (own, theirs) = (DefinitionChanges.Of(here), DefinitionChanges.Parse(advertised.Changes));
-        var union = own.With(theirs);
-        var there = remote;
-        var contradiction =
-            union.ApplyTo(here, out var united)
-            ?? union.ApplyTo(remote, out there)
-            ?? (isEmpty ? null : FindNarrowed(here, own, united))
-            ?? FindNarrowed(remote, theirs, there);
-        var fault = contradiction is null
-            ? RemoteDefinitions.Validate(table.Name, united, self.Name, head.Site.Name)
+        // 1. Apply the union to both definitions, so that this site also knows what the other one will compute.
+        var (ownChanges, remoteChanges) = (DefinitionChanges.Of(here), DefinitionChanges.Parse(advertised.Changes));
+        var union = ownChanges.With(remoteChanges);
+        var nextRemote = remote;
+        var conflictingColumn =
+            union.ApplyTo(here, out var nextLocal)
+            ?? union.ApplyTo(remote, out nextRemote)
+            ?? (isEmpty ? null : FindNarrowed(here, ownChanges, nextLocal))
+            ?? FindNarrowed(remote, remoteChanges, nextRemote);
+        var fault = conflictingColumn is null
+            ? RemoteDefinitions.Validate(table.Name, nextLocal, self.Name, head.Site.Name)
             : new ValidationError(
-                $"the column {contradiction}",
+                $"the column {conflictingColumn}",
                 "has different types, merge rules or defaults at the sites"
             );
         if (fault is not null)
@@ -60,26 +65,33 @@ internal sealed class UnitedDefinitions(LocalSite local)
             throw new LinkException(LinkReason.Definition, ShareAdvice.OfContradiction(table.Name, fault, owner));
         }
 
+        // 2. Merge the lists of sites.
         if (
             isSameTable
-            && UniteSites(union, (united, own), (there, theirs)) is { } sites
-            && RemoteDefinitions.Validate(table.Name, united with { Sites = sites }, self.Name, head.Site.Name) is null
+            && UniteSites(union, (nextLocal, ownChanges), (nextRemote, remoteChanges)) is { } sites
+            && RemoteDefinitions.Validate(table.Name, nextLocal with { Sites = sites }, self.Name, head.Site.Name)
+                is null
         )
         {
             // Both sites compute this edition. It is later than both, and does not look as if it overruled either.
             var edition = here.Sharing.Edition + remote.Sharing.Edition;
-            united = united with { Sites = sites, Sharing = united.Sharing with { Edition = edition } };
-            there = there with { Sites = sites, Sharing = there.Sharing with { Edition = edition } };
+            nextLocal = nextLocal with { Sites = sites, Sharing = nextLocal.Sharing with { Edition = edition } };
+            nextRemote = nextRemote with { Sites = sites, Sharing = nextRemote.Sharing with { Edition = edition } };
         }
 
-        // Only the site that has a column's latest loss knows whether that was on purpose.
-        var lost = remote.FormerColumns.Where(one => theirs.Overrules(own, one));
-        united = united with { FormerColumns = [.. lost, .. united.FormerColumns] };
-        there = there with { FormerColumns = FormerColumn.LostAsIn(united, there.FormerColumns) };
-        var isNews = united.Sharing != here.Sharing;
-        return (isNews ? await local.DefineAsync(table.Name, table, united, stop) : table, there);
+        // 3. Merge the records of removed columns. Only the site that removed a column last knows whether that was on
+        // purpose, so its record comes first, and wins.
+        var removedThere = remote.FormerColumns.Where(one => remoteChanges.Overrules(ownChanges, one));
+        nextLocal = nextLocal with { FormerColumns = [.. removedThere, .. nextLocal.FormerColumns] };
+        nextRemote = nextRemote with
+        {
+            FormerColumns = FormerColumn.WithOmissionsOf(nextLocal, nextRemote.FormerColumns),
+        };
+        var hasChanged = nextLocal.Sharing != here.Sharing;
+        return (hasChanged ? await local.DefineAsync(table.Name, table, nextLocal, stop) : table, nextRemote);
 
-        // A site may have a column of that name from another source, which the union must not replace.
+        // Finds a column whose stored values would no longer fit. A site may have a column that its recorded changes
+        // don't mention, and the other site's column of that name must not replace it.
         string? FindNarrowed(TableDefinition before, DefinitionChanges known, TableDefinition after) =>
             (
                 from old in before.IsFree ? [] : before.Columns
@@ -89,7 +101,7 @@ internal sealed class UnitedDefinitions(LocalSite local)
             ).FirstOrDefault();
     }
 
-    /// <summary>Completes a definition that the editions have chosen, so that it agrees with its changes.</summary>
+    /// <summary>Makes a definition that has won by its edition agree with its recorded changes.</summary>
     /// <param name="table">The table here; null for none.</param>
     public TableDefinition Complete(
         OwnSite self,
@@ -99,7 +111,7 @@ internal sealed class UnitedDefinitions(LocalSite local)
         TableDefinition chosen
     )
     {
-        var text = table is null && BothUnite(self, head) ? advertised.Changes : chosen.Sharing.Changes;
+        var text = table is null && BothRecordChanges(self, head) ? advertised.Changes : chosen.Sharing.Changes;
         if (text is null)
         {
             return chosen;
@@ -109,11 +121,12 @@ internal sealed class UnitedDefinitions(LocalSite local)
         _ = changes.ApplyTo(chosen, out var changed);
 
         // An older site only relays an edition of the owner, which may not have had this site's last changes yet.
-        if (table is not null && !BothUnite(self, head) && IsOwnedByUnitingSite(chosen, self))
+        if (table is not null && !BothRecordChanges(self, head) && IsOwnedByUnitingSite(chosen, self))
         {
             return changed;
         }
 
+        // If the changes would give another definition, record the difference as a change by this site.
         var completed = SitesDefinition.IsSameShape(changed, chosen)
             ? changes
             : changes.Record(changed, chosen, self.Id);
@@ -137,16 +150,16 @@ internal sealed class UnitedDefinitions(LocalSite local)
             remote.FormerColumns.IsEmpty
             || table is not { Definition: { Sites: [var first, ..] } here }
             || first == self.Name
-            || !BothUnite(self, head)
+            || !BothRecordChanges(self, head)
         )
         {
             return table;
         }
 
-        var former = FormerColumn.Unite(here, remote.FormerColumns);
-        return former.SequenceEqual(here.FormerColumns)
+        var formerColumns = FormerColumn.Unite(here, remote.FormerColumns);
+        return formerColumns.SequenceEqual(here.FormerColumns)
             ? table
-            : await local.DefineAsync(table.Name, table, here with { FormerColumns = former }, stop);
+            : await local.DefineAsync(table.Name, table, here with { FormerColumns = formerColumns }, stop);
     }
 
     /// <summary>
@@ -176,7 +189,7 @@ internal sealed class UnitedDefinitions(LocalSite local)
             .FirstOrDefault(static sites => sites is not null);
     }
 
-    private static bool BothUnite(OwnSite self, PageHead head) =>
+    private static bool BothRecordChanges(OwnSite self, PageHead head) =>
         PageFeatures.Of(Math.Min(self.Format, head.Site.Format)).UnitedDefinitions;
 
     private bool IsOwnedByUnitingSite(TableDefinition table, OwnSite self)
@@ -186,7 +199,8 @@ internal sealed class UnitedDefinitions(LocalSite local)
         return PageFeatures.Of(owner?.Format).UnitedDefinitions;
     }
 
-    private (bool IsSameTable, bool IsEmpty) Compare(Table table, AdvertisedTable advertised, TableDefinition remote)
+    /// <summary>Whether both sites' tables have a common ancestor, and whether the local one has no rows.</summary>
+    private (bool IsSameTable, bool IsEmpty) ReadFacts(Table table, AdvertisedTable advertised, TableDefinition remote)
     {
         using var rows = local.Store.Read();
         var lineage = TableLineage.OfSharing(TableLineage.Read(rows, table.Name).Text, table.Definition.Sharing);

@@ -8,13 +8,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// Stops this site's writes as soon as a head shows that it is a standby, or has lost a home. It runs on every head,
-/// before the page's changes are even received. So no backlog, copy, full disk or waiting table delays it.
+/// Fences this site after a failover: it stops writing as soon as another site reports that it is a standby, or is no
+/// longer the home (the only writer) of some rows. That report is in the head of a page, the first part of a
+/// replication response. This runs before the page's changes are received, so no backlog, copy or full disk delays it.
 /// </summary>
 internal static class WriteFence
 {
     /// <summary>Heads share the instance of an unchanged table, so each definition is parsed once.</summary>
-    private static readonly ConditionalWeakTable<AdvertisedTable, TableDefinition> _parsed = [];
+    private static readonly ConditionalWeakTable<AdvertisedTable, TableDefinition> _parsedDefinitions = [];
 
     public static async Task ApplyAsync(
         LocalSite local,
@@ -24,14 +25,14 @@ internal static class WriteFence
         CancellationToken stop
     )
     {
-        // The guards must be here before a phase or a home lets this site write their rows.
-        await HandoverOffers.StoreAsync(local, site, head, stop);
+        // Store the sender's lock guards first, because the steps below may let this site write the guarded rows.
+        await ReceivedOffers.StoreAsync(local, site, head, stop);
 
-        // No page may raise the state version.
+        // Store the failovers that the sender knows of, unless that would raise this cluster's state version.
         if (
-            head.Failovers is { } shown
+            head.Failovers is { } reported
             && Writable.At(local.Consensus.StateVersion).Failovers
-            && MergeIfNew(local, self, shown, head.Replaced) is { } merged
+            && MergeIfNew(local, self, reported, head.Replaced) is { } merged
         )
         {
             await local.StoreAsync(merged, stop);
@@ -44,6 +45,7 @@ internal static class WriteFence
         }
     }
 
+    /// <summary>Gives up the homes that the other site's definitions have moved away from this site.</summary>
     /// <returns>Whether a definition has changed.</returns>
     public static async Task<bool> DropLostHomesAsync(
         LocalSite local,
@@ -67,24 +69,24 @@ internal static class WriteFence
     private static KnownFailovers? MergeIfNew(
         LocalSite local,
         string self,
-        ImmutableArray<SiteFailover> shown,
+        ImmutableArray<SiteFailover> reported,
         SiteFailover? replaced
     )
     {
-        if (!shown.All(IsValid) || (replaced is not null && !IsValid(replaced)))
+        if (!reported.All(IsValid) || (replaced is not null && !IsValid(replaced)))
         {
             throw new LinkException(LinkReason.Malformed, "the remote site reports an invalid failover");
         }
 
-        // A site ends its failover with a site that it does not know. So a new cluster waits for that link.
+        // Ignore a failover with an unknown site, because this site would end it. A new cluster waits for that link.
         using var rows = local.Store.Read();
         var known = KnownFailovers.Read(rows);
-        var news = shown
+        var unknown = reported
             .Except(known.All)
             .Where(one =>
                 one.PartnerOf(self) is not { } partner || FailoverSteps.IsKnown(rows, local.Definitions, partner)
             );
-        var merged = known.With(self, news);
+        var merged = known.With(self, unknown);
         if (Writable.At(local.Consensus.StateVersion).ReplacedFailovers)
         {
             // Only the two sites of a failover know that it had not ended. The standby may never have heard of it.
@@ -118,23 +120,22 @@ internal static class WriteFence
                 local.Definitions.Find(rows, advertised.Name, rows.Position.Revision)
                     is not { Definition: var here } table
                 || !here.Sites.Contains(site.Name)
-                || here.Homes.All(home => home.Site != self)
+                || !here.HasHomeAt(self)
             )
             {
                 continue;
             }
 
-            var remote = _parsed.GetValue(
+            var remote = _parsedDefinitions.GetValue(
                 advertised,
                 static one => StoredDefinition.Read(Encoding.UTF8.GetBytes(one.Definition))
             );
             var id = here.Sharing.Base;
-            if (
-                advertised.CopiedRequesterBase == id
-                || site.Copied.Any(copy =>
-                    copy.RemoteBase == remote.Sharing.Base && (copy.LocalBase == id || copy.SilencedBase == id)
-                )
-            )
+            var wasCopiedThere = advertised.CopiedRequesterBase == id;
+            var wasCopiedHere = site.Copied.Any(copy =>
+                copy.RemoteBase == remote.Sharing.Base && (copy.LocalBase == id || copy.SilencedBase == id)
+            );
+            if (wasCopiedThere || wasCopiedHere)
             {
                 found.Add(new LinkedTable(table, remote, advertised));
             }

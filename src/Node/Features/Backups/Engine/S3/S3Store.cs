@@ -32,11 +32,6 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
     /// ends among node A's files of March, and only those since June are wanted. The next request then has S3's
     /// <c>start-after</c>, with A's prefix and the first of June.
     /// </summary>
-    /// <remarks>
-    /// Some servers ignore <c>start-after</c>, and begin again with their first key. The listing then stops jumping,
-    /// and drops the repeated keys. Such a server may not sort, so comparing names can't find those. Instead, keys are
-    /// dropped until the last one before the jump comes again, but never more than were fetched.
-    /// </remarks>
     public async IAsyncEnumerable<ArchivedFile> ListAsync(
         string? history,
         ListingStart? start,
@@ -48,13 +43,7 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             BucketName = url.Bucket,
             Prefix = history is null ? url.KeyPrefix : $"{url.KeyPrefix}{history}/",
         };
-        var mayJump = start is not null;
-
-        // The last key before the last jump, and that jump's start-after; both empty before the first jump.
-        var (jumpedFrom, jumpedTo) = ("", "");
-
-        // How many keys the server has sent, and at most how many of the next ones it has sent before.
-        var (fetched, repeatsLeft) = (0, 0);
+        var jumps = new Jumps(start);
         do
         {
             var page = await connection.SendAsync(
@@ -65,29 +54,17 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             var objects = page.S3Objects ?? [];
             foreach (var each in objects)
             {
-                var hasIgnoredJump = mayJump && string.CompareOrdinal(each.Key, jumpedTo) <= 0;
-                if (hasIgnoredJump)
+                // KeepsFetched means that the caller also wants the old files that a page has anyway.
+                if (!jumps.IsNew(each.Key) || (start is { KeepsFetched: false } && IsTooOld(each.Key)))
                 {
-                    (mayJump, repeatsLeft) = (false, fetched);
+                    continue;
                 }
 
-                // A restore can't rely on the dates in an archive with this marker.
-                mayJump &= !(
-                    start is { KeepsFetched: true }
-                    && jumpedTo.Length == 0
-                    && each.Key.EndsWith($"/{MisdatedFiles.Marker}", StringComparison.Ordinal)
-                );
-
-                // KeepsFetched means that the caller also wants the old files that a page has anyway.
-                var isRepeated = repeatsLeft > 0;
-                var isWanted = !isRepeated && (start is { KeepsFetched: true } || !IsTooOld(each.Key));
-                repeatsLeft = each.Key == jumpedFrom ? 0 : Math.Max(0, repeatsLeft - 1);
-                fetched++;
-                if (isWanted && Parse(each.Key, each.Size) is { } file)
+                if (Parse(each.Key, each.Size) is { } file)
                 {
                     yield return file;
                 }
-                else if (isWanted)
+                else
                 {
                     NearbyArchive ??= ArchiveOf(each.Key);
                 }
@@ -97,7 +74,7 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             request.StartAfter = null;
             request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
             if (
-                mayJump
+                jumps.AreAllowed
                 && request.ContinuationToken is not null
                 && objects is [.., var last]
                 && IsTooOld(last.Key)
@@ -105,13 +82,13 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
             )
             {
                 // The page ends among one node's old files, so the next begins with its recent ones.
-                request.StartAfter = jumpedTo = $"{url.KeyPrefix}{old.History}/{start!.BeforeFirstOf(old.Prefix)}";
+                request.StartAfter = $"{url.KeyPrefix}{old.History}/{start!.BeforeFirstOf(old.Prefix)}";
                 request.ContinuationToken = null;
-                jumpedFrom = last.Key;
+                jumps.Last = (From: last.Key, To: request.StartAfter);
             }
         } while ((request.ContinuationToken ?? request.StartAfter) is not null);
 
-        start?.HasSkipped = mayJump && jumpedTo.Length > 0;
+        start?.HasSkipped = jumps is { AreAllowed: true, Last: not null };
 
         bool IsTooOld(string key) => start?.Skips(key.AsSpan(key.LastIndexOf('/') + 1)) == true;
     }
@@ -225,4 +202,39 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
         && ArchivedFile.IsHistoryName(history)
             ? ArchivedFile.Parse(AddressOf(history, name), history, bytes ?? 0)
             : null;
+
+    /// <summary>
+    /// Decides whether a listing may jump. Some servers ignore <c>start-after</c>, and begin again with their first
+    /// key. The listing then stops jumping, and drops the repeated keys. Such a server may not sort, so keys are
+    /// dropped until the last one before the jump comes again, but never more than were fetched.
+    /// </summary>
+    private sealed class Jumps(ListingStart? start)
+    {
+        private int _fetched;
+        private int _repeatsLeft;
+
+        public bool AreAllowed { get; private set; } = start is not null;
+
+        /// <summary>The last key before the last jump, and that jump's <c>start-after</c>.</summary>
+        public (string From, string To)? Last { get; set; }
+
+        /// <summary>Takes the next key of the listing, and returns false if the server has sent it before.</summary>
+        public bool IsNew(string key)
+        {
+            if (AreAllowed && string.CompareOrdinal(key, Last?.To ?? "") <= 0)
+            {
+                // The server has ignored the jump.
+                (AreAllowed, _repeatsLeft) = (false, _fetched);
+            }
+
+            // A restore can't rely on the dates in an archive with this marker.
+            var isMisdated = key.EndsWith($"/{MisdatedFiles.Marker}", StringComparison.Ordinal);
+            AreAllowed &= !(isMisdated && Last is null && start is { KeepsFetched: true });
+
+            var isNew = _repeatsLeft == 0;
+            _repeatsLeft = key == Last?.From ? 0 : Math.Max(0, _repeatsLeft - 1);
+            _fetched++;
+            return isNew;
+        }
+    }
 }
