@@ -5,13 +5,9 @@ namespace RaftCluster.Shared;
 /// only after a sync.
 /// </summary>
 /// <param name="file">The empty file, which this stream owns.</param>
-internal sealed class LargeFileStream(FileStream file) : Stream
+internal sealed class LargeFileStream(FileStream file) : SequentialStream
 {
     private long _writtenBack;
-
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
 
     public override bool CanWrite => true;
 
@@ -33,8 +29,6 @@ internal sealed class LargeFileStream(FileStream file) : Stream
         }
     }
 
-    public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
-
     // The runtime would only block another of the pool's threads.
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
@@ -44,12 +38,6 @@ internal sealed class LargeFileStream(FileStream file) : Stream
     }
 
     public override void Flush() => file.Flush();
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

@@ -1,3 +1,5 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.Cli;
 
 /// <summary>A stream that returns bytes that were already read, followed by the rest of their source.</summary>

@@ -1,3 +1,5 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.Cli;
 
 /// <summary>

@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 

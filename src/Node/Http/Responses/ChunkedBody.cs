@@ -2,6 +2,7 @@ using System.Globalization;
 using System.IO.Pipelines;
 using System.Text;
 using System.Text.Unicode;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
 
@@ -9,24 +10,12 @@ namespace RaftCluster.Node.Http;
 /// Writes a chunked HTTP/1.1 body with a trailer (RFC 9112, 7.1). Kestrel sends trailers only in HTTP/2. If a response
 /// declares itself as chunked, Kestrel sends its bytes unchanged, so this stream can do the framing.
 /// </summary>
-internal sealed class ChunkedBody(PipeWriter body) : Stream
+internal sealed class ChunkedBody(PipeWriter body) : SequentialStream
 {
     // Eight hexadecimal digits at most, and two ends of lines.
     private const int FramingBytes = 12;
 
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
-
     public override bool CanWrite => true;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     public override async ValueTask WriteAsync(
         ReadOnlyMemory<byte> buffer,
@@ -58,12 +47,4 @@ internal sealed class ChunkedBody(PipeWriter body) : Stream
     public override Task FlushAsync(CancellationToken cancellationToken) => body.FlushAsync(cancellationToken).AsTask();
 
     public override void Flush() => throw new NotSupportedException();
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 }

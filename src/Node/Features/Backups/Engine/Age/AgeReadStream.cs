@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Backups.Age;
 
@@ -6,7 +7,7 @@ namespace RaftCluster.Node.Features.Backups.Age;
 /// Reads a file that may be in age's format. It returns only authenticated bytes of such a file, and reports the end
 /// only after the last chunk. Any other file passes through unchanged.
 /// </summary>
-internal sealed class AgeReadStream : Stream
+internal sealed class AgeReadStream : SequentialStream
 {
     private const int EncryptedChunkBytes = AgeCrypto.ChunkBytes + AgeCrypto.TagBytes;
 
@@ -35,18 +36,6 @@ internal sealed class AgeReadStream : Stream
     }
 
     public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     /// <summary>Whether the file is in age's format.</summary>
     public bool IsEncrypted => _cipher is not null;
@@ -111,16 +100,6 @@ internal sealed class AgeReadStream : Stream
         _unread = _unread[count..];
         return count;
     }
-
-    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
-
-    public override void Flush() { }
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

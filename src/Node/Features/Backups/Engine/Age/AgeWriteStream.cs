@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Backups.Age;
 
@@ -6,7 +7,7 @@ namespace RaftCluster.Node.Features.Backups.Age;
 /// Encrypts what is written to it, in age's format. Only <see cref="CompleteAsync"/> writes the last chunk, so the
 /// output of an aborted writer is never a valid file. Writes are asynchronous only, and the target stays open.
 /// </summary>
-internal sealed class AgeWriteStream : Stream
+internal sealed class AgeWriteStream : SequentialStream
 {
     private readonly Stream _target;
     private readonly ChaCha20Poly1305 _cipher;
@@ -26,19 +27,7 @@ internal sealed class AgeWriteStream : Stream
         _cipher = AgeCrypto.PayloadCipher(fileKey, nonce);
     }
 
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
-
     public override bool CanWrite => _writable;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     public override async ValueTask WriteAsync(
         ReadOnlyMemory<byte> buffer,
@@ -73,18 +62,7 @@ internal sealed class AgeWriteStream : Stream
     }
 
     /// <summary>Does nothing: the format allows no short chunk before the last.</summary>
-    public override void Flush() { }
-
-    /// <inheritdoc cref="Flush"/>
     public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

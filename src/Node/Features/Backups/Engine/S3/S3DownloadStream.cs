@@ -1,6 +1,7 @@
 using Amazon.S3;
 using Amazon.S3.Model;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Backups.S3;
 
@@ -8,7 +9,7 @@ namespace RaftCluster.Node.Features.Backups.S3;
 /// Reads an object in ranges, and fetches the next range while the caller reads one. A failed request is retried for
 /// its range only. Reads block, because only the offline commands use it.
 /// </summary>
-internal sealed class S3DownloadStream : Stream
+internal sealed class S3DownloadStream : SequentialStream
 {
     private const int RangeBytes = 4 << 20;
 
@@ -30,10 +31,6 @@ internal sealed class S3DownloadStream : Stream
     }
 
     public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => false;
 
     public override long Length => _length;
 
@@ -61,16 +58,6 @@ internal sealed class S3DownloadStream : Stream
         _position += count;
         return count;
     }
-
-    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
-
-    public override void Flush() { }
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

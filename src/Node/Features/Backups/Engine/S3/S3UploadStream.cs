@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Amazon.S3;
 using Amazon.S3.Model;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Backups.S3;
 
@@ -10,7 +11,7 @@ namespace RaftCluster.Node.Features.Backups.S3;
 /// Uploads an object from one buffer: a small one in one request, a large one in parts. The object exists only after
 /// <see cref="CompleteAsync"/>. The parts of a failed upload stay until <see cref="S3Store.PrepareAsync"/> aborts it.
 /// </summary>
-internal sealed class S3UploadStream(S3Connection connection, S3Url target, long expectedBytes) : Stream
+internal sealed class S3UploadStream(S3Connection connection, S3Url target, long expectedBytes) : SequentialStream
 {
     private const int MaxPartBytes = 1 << 30;
     private const int PartsForEstimate = 5000;
@@ -22,10 +23,6 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     // The id of the multipart upload; null until the first part is sent.
     private string? _uploadId;
     private long _length;
-
-    public override bool CanRead => false;
-
-    public override bool CanSeek => false;
 
     public override bool CanWrite => true;
 
@@ -114,18 +111,7 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     }
 
     /// <summary>Does nothing, because only the last part may be short.</summary>
-    public override void Flush() { }
-
-    /// <inheritdoc cref="Flush"/>
     public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

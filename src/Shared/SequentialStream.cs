@@ -1,6 +1,6 @@
-namespace RaftCluster.Cli;
+namespace RaftCluster.Shared;
 
-/// <summary>An unbuffered stream that can't seek. A subclass overrides the direction that it supports.</summary>
+/// <summary>A stream that can't seek. A subclass overrides the direction that it supports.</summary>
 internal abstract class SequentialStream : Stream
 {
     public override bool CanRead => false;
@@ -9,9 +9,9 @@ internal abstract class SequentialStream : Stream
 
     public sealed override bool CanSeek => false;
 
-    public sealed override long Length => throw new NotSupportedException();
+    public override long Length => throw new NotSupportedException();
 
-    public sealed override long Position
+    public override long Position
     {
         get => throw new NotSupportedException();
         set => throw new NotSupportedException();
@@ -25,7 +25,7 @@ internal abstract class SequentialStream : Stream
 
     public sealed override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
-    public sealed override void Flush() { }
+    public override void Flush() { }
 
     public sealed override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
 
