@@ -1,4 +1,5 @@
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -80,7 +81,12 @@ internal static class RedundancyQuery
                         0,
                         new(
                             "repairing",
-                            $"{placement.Degraded} partitions of {table} have lost a replica, and are not repaired yet",
+                            Plural.Partitions(
+                                placement.Degraded,
+                                table,
+                                "has lost a replica, and is not repaired yet",
+                                "have lost a replica, and are not repaired yet"
+                            ),
                             Table: table
                         )
                     );

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 using Spectre.Console;
 
 namespace RaftCluster.Cli;
@@ -176,10 +177,10 @@ internal static class DoctorCommand
 
         var counts = examination.Findings.CountBy(finding => finding.Severity).ToDictionary();
         terminal.Canvas.MarkupLine(
-            $"{Mark(examination.Worst)} {Numbers.Of(examination.Findings.Count, "check")}: "
+            $"{Mark(examination.Worst)} {Plural.Of(examination.Findings.Count, "check")}: "
                 + $"{counts.GetValueOrDefault(Severity.Critical)} critical, "
-                + $"{Numbers.Of(counts.GetValueOrDefault(Severity.Warning), "warning")}, "
-                + $"{Numbers.Of(counts.GetValueOrDefault(Severity.Note), "note")}; the others passed"
+                + $"{Plural.Of(counts.GetValueOrDefault(Severity.Warning), "warning")}, "
+                + $"{Plural.Of(counts.GetValueOrDefault(Severity.Note), "note")}; the others passed"
         );
     }
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Shared;
 using static RaftCluster.Cli.ClusterChecks;
 
 namespace RaftCluster.Cli;
@@ -270,11 +271,11 @@ internal static class NodeChecks
                 Severity.Warning,
                 "lag",
                 node.Name,
-                $"{Numbers.Of(behind, "entry", "entries")} behind",
+                $"{Plural.Of(behind, "entry", "entries")} behind",
                 "It catches up by itself if its disk and network are fast enough; "
                     + "see the findings about its disk and network."
             )
-            : new Finding(Severity.Good, "lag", node.Name, $"{Numbers.Of(behind, "entry", "entries")} behind");
+            : new Finding(Severity.Good, "lag", node.Name, $"{Plural.Of(behind, "entry", "entries")} behind");
     }
 
     // All nodes have the same indexes, so one report is enough.

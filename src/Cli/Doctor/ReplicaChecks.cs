@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -53,7 +54,7 @@ internal static class ReplicaChecks
             var isOverdue = peer.ComparedAgoMs > (Periods * replicas.CompareEveryMs) + MinuteMs;
             if (isOverdue || peer.Hints > 0)
             {
-                var hints = Numbers.Of(peer.Hints, "row is", "rows are");
+                var hints = Plural.Of(peer.Hints, "row is", "rows are");
                 var replica =
                     peer.Hints > 0
                         ? $"{hints} waiting to be sent to {peer.Node}, whose replica"
@@ -137,6 +138,6 @@ internal static class ReplicaChecks
         }
 
         string Partitions(long? count, string singular, string plural) =>
-            $"{Numbers.Of(count, "partition")} of {table.Table} {(count == 1 ? singular : plural)}";
+            Plural.Partitions(count, table.Table, singular, plural);
     }
 }

@@ -1,4 +1,5 @@
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -102,7 +103,7 @@ internal static class SiteChecks
         if (site.Comparison is { Differing: > 0 and var differing })
         {
             yield return Warning(
-                $"{Numbers.Of(differing, "row differs", "rows differ")} between {site.Name} and this site",
+                $"{Plural.Of(differing, "row differs", "rows differ")} between {site.Name} and this site",
                 $"Run 'raftctl site compare {site.Name}'. Rows that it can't "
                     + "repair converge once they are written again."
             );

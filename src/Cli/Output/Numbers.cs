@@ -15,10 +15,6 @@ internal static class Numbers
         return table;
     }
 
-    /// <summary>Formats a count with its noun: "1 row", but "2 rows".</summary>
-    internal static string Of(long? count, string noun, string? plural = null) =>
-        $"{Format(count)} {(count == 1 ? noun : plural ?? noun + "s")}";
-
     /// <summary>Formats a number for a table, or a dash if it is unknown.</summary>
     internal static string Format(long? number) => number?.ToString(CultureInfo.InvariantCulture) ?? "-";
 }

@@ -96,7 +96,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         var (http, peer) = (Nodes[^1].Http.Port, Nodes[^1].PeerPort);
         if (Math.Max(http, peer) + count > ushort.MaxValue)
         {
-            throw new UpRejectedException($"{Numbers.Of(count, "replica")} would need ports above {ushort.MaxValue}.");
+            throw new UpRejectedException($"{Plural.Of(count, "replica")} would need ports above {ushort.MaxValue}.");
         }
 
         var replicas = Enumerable.Range(1, count).Select(n => OnLoopback(Folder, $"r{n}", http + n, peer + n));
@@ -149,7 +149,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         if (options.Nodes is { } count && count != layout.Nodes.Length)
         {
             throw new UpRejectedException(
-                $"{layout.Folder} holds a cluster of {Numbers.Of(layout.Nodes.Length, "node")}, not {count}; leave "
+                $"{layout.Folder} holds a cluster of {Plural.Of(layout.Nodes.Length, "node")}, not {count}; leave "
                     + "--nodes out to reuse it, or choose another directory with --data."
             );
         }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Threading.Channels;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli.Up;
 
@@ -11,7 +12,7 @@ internal sealed class PlainReporter(Terminal terminal, ClusterLayout layout) : U
     internal override async Task ReportAsync(ChannelReader<UpEvent> events)
     {
         await terminal.Out.WriteLineAsync(
-            $"starting {Numbers.Of(layout.Nodes.Length, "node")}, data in {layout.Folder}"
+            $"starting {Plural.Of(layout.Nodes.Length, "node")}, data in {layout.Folder}"
         );
         await foreach (var happened in events.ReadAllAsync())
         {

@@ -8,6 +8,7 @@ public sealed class EarlierRedundancyTests
     [Theory]
     [InlineData("node can-stop n2", 0, ExitCodes.Ok, "n2 can be stopped")]
     [InlineData("node can-stop n2", 5, ExitCodes.PreconditionFailed, "5 partitions of carts have lost a replica")]
+    [InlineData("node can-stop n2", 1, ExitCodes.PreconditionFailed, "1 partition of carts has lost a replica, and is")]
     [InlineData("rolling-restart --yes", 5, ExitCodes.Rejected, "5 partitions of carts have lost a replica")]
     public async Task Placement_decides_where_the_nodes_give_no_answer(
         string command,

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -106,7 +107,7 @@ internal static class ExportCommand
     }
 
     private static string Describe(ExportLine result) =>
-        $"{Numbers.Of(result.Exported, "row")} exported"
+        $"{Plural.Of(result.Exported, "row")} exported"
         + (
             result.Revision is { } revision
                 ? $" at revision {revision}"

@@ -1,5 +1,5 @@
-using System.Globalization;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -64,11 +64,8 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
                 progress.Partitions == 0
                     ? $"raftctl: {id} is still transferring its last rows to other members; see 'raftctl table "
                         + "copies TABLE'."
-                    : string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"raftctl: {id} still holds {progress.Partitions} partitions; "
-                            + $"see 'raftctl table placement TABLE'."
-                    )
+                    : $"raftctl: {id} still holds {Plural.Of(progress.Partitions, "partition")}; "
+                        + "see 'raftctl table placement TABLE'."
             );
             throw;
         }
@@ -83,10 +80,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             null => $"removing {id}",
             { WaitsFor: [_, ..] nodes } => $"removing {id}: it waits for {string.Join(", ", nodes)}",
             { Partitions: 0 } => $"removing {id}: transferring its last rows",
-            var progress => string.Create(
-                CultureInfo.InvariantCulture,
-                $"removing {id}: it holds {progress.Partitions} partitions"
-            ),
+            var progress => $"removing {id}: it holds {Plural.Of(progress.Partitions, "partition")}",
         };
 
     private async Task<MembershipInfo> RemoveAsync()

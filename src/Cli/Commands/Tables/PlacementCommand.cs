@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Globalization;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -216,7 +217,7 @@ internal static class PlacementCommand
     private static string Summary(TablePlacement placement) =>
         string.Create(
             CultureInfo.InvariantCulture,
-            $"{placement.Table}: n = {placement.N}, {placement.Partitions} partitions, "
+            $"{placement.Table}: n = {placement.N}, {Plural.Of(placement.Partitions, "partition")}, "
         )
         + (
             placement.Settled

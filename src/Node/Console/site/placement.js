@@ -2,7 +2,7 @@
 
 import { get } from './api.js';
 import { h, notice, svg } from './dom.js';
-import { number } from './format.js';
+import { many, number } from './format.js';
 
 const EVERY_MS = 2000;
 
@@ -37,7 +37,7 @@ export function placementPanel(table, signal) {
 function summaryOf({ n, partitions, settled, moving, waiting, paused }) {
   const moves = settled ? 'Nothing is left to move.' : `${number(moving)} moving, ${number(waiting)} waiting to move.`;
   return (
-    `Each of ${number(partitions)} partitions has ${n === 1 ? 'one replica' : `${n} replicas`}. ${moves}` +
+    `${partitions === 1 ? 'The only partition' : `Each of ${number(partitions)} partitions`} has ${n === 1 ? 'one replica' : `${n} replicas`}. ${moves}` +
     `${paused ? ' Moves are paused.' : ''} A full line is a stored partition, an upper half is leaving, and a lower half is arriving.`
   );
 }
@@ -91,7 +91,7 @@ function stripOf({ node, partitions, incoming }, layout) {
     viewBox: `0 0 ${layout.length} 1`,
     preserveAspectRatio: 'none',
     role: 'img',
-    'aria-label': `${node} holds ${partitions} partitions, and is receiving ${incoming}`,
+    'aria-label': `${node} holds ${many(partitions, 'partition')}, and is receiving ${incoming}`,
   };
   return svg(
     'svg',

@@ -1,6 +1,6 @@
 // Findings in the nodes' reports of themselves, by the rules and limits of `raftctl doctor`.
 
-import { age, duration, moment, number } from './format.js';
+import { age, duration, many, moment, number } from './format.js';
 import { raftctl } from './shell.js';
 
 const [SLOW_SYNC_MS, VERY_SLOW_SYNC_MS] = [100, 1000];
@@ -164,14 +164,14 @@ function replicas(add, { id, report: { copies } }) {
   for (const { table, unavailable, warnings, unsettled, paused } of copies?.placed ?? []) {
     const look = raftctl('table placement', table);
     if (unavailable > 0) {
-      const what = `${number(unavailable)} partitions of ${table} have lost a majority of their replicas.`;
+      const what = `${many(unavailable, 'partition')} of ${table} ${unavailable === 1 ? 'has lost a majority of its' : 'have lost a majority of their'} replicas.`;
       add('critical', `unavailable-${table}`, what, 'Start the members that are down.', look);
     }
     warnings.forEach((warning, at) =>
       add('warning', `placement-${at}-${table}`, `${table}: ${warning}.`, 'See its placement.', look),
     );
     if (unsettled > 0 && paused) {
-      const what = `${number(unsettled)} partitions of ${table} have yet to move, and moves are paused.`;
+      const what = `${many(unsettled, 'partition')} of ${table} ${unsettled === 1 ? 'has' : 'have'} yet to move, and moves are paused.`;
       add('warning', `paused-${table}`, what, 'Resume the moves.', 'raftctl placement resume');
     }
   }

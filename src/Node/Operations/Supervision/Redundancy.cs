@@ -1,3 +1,4 @@
+using RaftCluster.Shared;
 using static RaftCluster.Node.Operations.Supervision.RedundancyCode;
 
 namespace RaftCluster.Node.Operations.Supervision;
@@ -117,11 +118,8 @@ internal sealed class Redundancy
         var few = table.Groups.Where(group => group.Owners.Length < table.N).Sum(group => group.Count);
         if (lost > 0)
         {
-            yield return new(
-                Repairing,
-                $"{lost} partitions of {name} have lost a replica, and are not repaired yet",
-                Table: name
-            );
+            var detail = Plural.Partitions(lost, name, "has lost a replica, and is", "have lost a replica, and are");
+            yield return new(Repairing, $"{detail} not repaired yet", Table: name);
         }
 
         if (table.IsLoading)
@@ -135,11 +133,8 @@ internal sealed class Redundancy
 
         if (few > 0)
         {
-            yield return new(
-                UnderReplicated,
-                $"{few} partitions of {name} have fewer than {table.N} replicas",
-                Table: name
-            );
+            var detail = $"{Plural.Partitions(few, name, "has", "have")} fewer than {Plural.Of(table.N, "replica")}";
+            yield return new(UnderReplicated, detail, Table: name);
         }
 
         if (table.N < MinCopies)
@@ -189,7 +184,14 @@ internal sealed class Redundancy
         }
 
         var partitions = atRisk.Sum(group => group.Count);
-        var count = $"without {id}, {partitions} partitions of {table.Name} would have no majority of their replicas";
+        var count =
+            $"without {id}, "
+            + Plural.Partitions(
+                partitions,
+                table.Name,
+                "would have no majority of its replicas",
+                "would have no majority of their replicas"
+            );
         var down = _members.Values.FirstOrDefault(other =>
             other.Id != id && other.Trouble is not null && atRisk.Exists(group => group.Involves(other.Id))
         );

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Leaderless;
@@ -185,9 +186,9 @@ internal sealed class LeavingGate(
         return lost is null or 0
             ? null
             : new RemovalWait(
-                $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep less than half "
-                    + "of their replicas: start it, or give up the writes that only the missing disks have with "
-                    + $"'raftctl table compare {table.Name} --accept-loss'",
+                $"{node} does not respond, and without it {Plural.Of(lost, "partition")} of {table.Name} would keep "
+                    + $"less than half of {(lost == 1 ? "its" : "their")} replicas: start it, or give up the writes "
+                    + $"that only the missing disks have with 'raftctl table compare {table.Name} --accept-loss'",
                 IsFinal: true
             );
 
@@ -228,7 +229,8 @@ internal sealed class LeavingGate(
                     ? "partition moves are paused, so run 'raftctl placement resume'"
                     : "they are being moved as long as all their owners respond, so retry later; see 'raftctl table "
                         + $"placement {table.Name}'";
-                return $"{node} has weight 0 now, and still holds {owned} partitions of {table.Name}: {advice}";
+                var held = Plural.Of(owned, "partition");
+                return $"{node} has weight 0 now, and still holds {held} of {table.Name}: {advice}";
             }
         }
 

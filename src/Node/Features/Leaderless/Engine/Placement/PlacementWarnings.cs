@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Leaderless;
 
@@ -41,7 +42,8 @@ internal static class PlacementWarnings
         );
         if (lost > 0)
         {
-            yield return $"{lost} partitions have lost most of their owners: bring those disks back, or continue with "
+            var which = lost == 1 ? "1 partition has lost most of its" : $"{lost} partitions have lost most of their";
+            yield return $"{which} owners: bring those disks back, or continue with "
                 + $"the remaining data by running 'raftctl table compare {table.Name} --accept-loss'";
         }
     }
@@ -55,8 +57,8 @@ internal static class PlacementWarnings
         // planner.Replicas is n, or the number of members with a weight above 0 if that is less.
         if (planner.Replicas < n)
         {
-            yield return $"n is {n}, and only {planner.Replicas} members have a weight above 0, so each row has only "
-                + "that many replicas";
+            yield return $"n is {n}, and only {Plural.Of(planner.Replicas, "member has", "members have")} a weight "
+                + "above 0, so each row has only that many replicas";
         }
 
         // Find a member that has never reported its disk. If there is none, Find returns a default struct, whose name
