@@ -14,23 +14,100 @@ internal sealed partial class BackupLocation
     private IReadOnlyList<ArchivedFile> _listed = [];
 
     /// <summary>
-    /// The backups that may follow a restore's target, of any incarnation: those of the archive, or else the named
-    /// files and those beside them. Call it within <see cref="ReadChainAsync"/>, whose listing it reuses.
+    /// The backups that may follow a restore's target, of any incarnation: those of the archive or the named files,
+    /// and those beside them. Call it within <see cref="ReadChainAsync"/>, whose listing it reuses.
     /// </summary>
     public async Task<List<LaterFile>> LaterFilesAsync(long revision, DateTimeOffset time, BackupHeader restored)
     {
         if (_store is null)
         {
-            return LaterFile.Beside(_arguments.Positional, revision, time, restored, _identities, Warn);
+            var named = _arguments.Positional.ConvertAll(Path.GetFullPath);
+            var folders = named.ConvertAll(path => Path.GetDirectoryName(path)!);
+            return LaterFile.Among(InputsOf(named.Union(FilesIn(folders).Where(MayBeLater))), restored, Warn);
         }
 
         var own = BackupOwner.Of(restored).History;
         var files = _singleFileUrl is null ? _listed : await FilesOfAsync(own);
+        var savedByHand = _store is S3Store bucket
+            ? await LooseObjectsAsync(bucket)
+            : InputsOf(FilesIn([Path.TrimEndingDirectorySeparator(_store.Location)]).Where(IsSavedByHand));
         return
         [
             .. from file in files.Concat(await OtherHistoriesAsync(own))
-            select new LaterFile(InputOf(file), file.History, file.Since, file.Revision, file.CreatedAt),
+            select new LaterFile(InputOf(file), file.History, file.Since, file.Revision, file.CreatedAt)
+            {
+                HistoryId = file.HistoryId,
+            },
+            .. LaterFile.Among(savedByHand, restored, Warn),
         ];
+
+        bool MayBeLater(string path) =>
+            ArchivedFile.Parse(path, history: "", bytes: 0) is { } scheduled
+                ? scheduled.Revision >= revision || scheduled.CreatedAt > time || scheduled.Epoch != restored.Epoch
+                : LaterFile.HasSuffix(path);
+
+        // The listing has the files that are named as a node names them. Any other name may be an operator's.
+        static bool IsSavedByHand(string path) =>
+            ArchivedFile.Parse(path, history: "", bytes: 0) is null
+            && Path.GetExtension(path) != BackupFormat.Unfinished;
+    }
+
+    /// <summary>
+    /// The files in some directories. An archive has its encrypted ones in a subdirectory for each history.
+    /// </summary>
+    private IEnumerable<string> FilesIn(List<string> folders)
+    {
+        var roots = folders.Union(folders.Where(IsOfHistory).Select(folder => Path.GetDirectoryName(folder)!)).ToList();
+        return roots
+            .Union(roots.SelectMany(root => TryList(root, Directory.GetDirectories)).Where(IsOfHistory))
+            .SelectMany(folder => TryList(folder, Directory.GetFiles));
+
+        static bool IsOfHistory(string folder) => ArchivedFile.IsHistoryName(Path.GetFileName(folder));
+
+        string[] TryList(string folder, Func<string, string[]> list)
+        {
+            try
+            {
+                return list(folder);
+            }
+            catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+            {
+                Warn($"{folder} can't be searched for later revocations: {failed.Message}");
+                return [];
+            }
+        }
+    }
+
+    // A pipe has no length, and opening one would wait for its writer.
+    private IEnumerable<BackupInput> InputsOf(IEnumerable<string> paths) =>
+        paths.Select(path =>
+            BackupInput.Of(path, _identities) with
+            {
+                OpenStream = () => HasBytes(path) ? BackupInput.OpenFile(path) : Stream.Null,
+            }
+        );
+
+    private static bool HasBytes(string path) =>
+        (File.ResolveLinkTarget(path, returnFinalTarget: true) ?? new FileInfo(path)) is FileInfo { Length: > 0 };
+
+    private async Task<IEnumerable<BackupInput>> LooseObjectsAsync(S3Store bucket)
+    {
+        try
+        {
+            return from one in await bucket.ListLooseAsync(default)
+                where LaterFile.HasSuffix(one.Address)
+                select new BackupInput(
+                    one.Address,
+                    one.Bytes,
+                    () => bucket.OpenRead(one.Address, one.Bytes),
+                    _identities
+                );
+        }
+        catch (Exception failed) when (failed is BackupException or S3RejectedException)
+        {
+            Warn($"the backups that were put into the bucket by hand can't be listed: {failed.Message}");
+            return [];
+        }
     }
 
     // Credentials that may only read one file suffice to restore it.

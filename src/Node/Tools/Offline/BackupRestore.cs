@@ -128,16 +128,17 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var access = RestoredAccess.Of(rowsFolder, parent);
         var protection = last;
         var needsLater = access is not null || !last.RequiresTokens;
-        foreach (
-            var (name, files) in needsLater ? await LaterBackups.ListAsync(position, chain, location, Cluster) : []
-        )
+        var later = needsLater ? await LaterBackups.ListAsync(position, access?.Lineage, chain, location, Cluster) : [];
+        foreach (var (name, files) in later)
         {
             if (access is not null)
             {
                 new LaterBackups(access, name, files, Path.Combine(folder.Path, "later"), location.Warn).Read();
             }
 
-            if (!last.RequiresTokens && LaterBackups.NewestHeader(files, location.Warn) is { } newest)
+            // An ancestor may have had authentication that was turned off in the restored incarnation.
+            var recent = files.FindAll(file => file.Epoch >= last.Epoch);
+            if (!last.RequiresTokens && LaterBackups.NewestHeader(recent, location.Warn) is { } newest)
             {
                 protection = protection with
                 {
@@ -150,7 +151,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
 
         var stateVersion = access?.Store(last.StateVersion) ?? last.StateVersion;
         var identity = NewIdentity(protection);
-        var start = RecordFork(rowsFolder, identity, new Fork(parent, position.Revision, access?.Known ?? []), access);
+        var historyId = last.HistoryId == last.ClusterId ? null : last.HistoryId;
+        var fork = new Fork(parent, position.Revision, access?.Known ?? [], historyId);
+        var start = RecordFork(rowsFolder, identity, fork, access);
 
         // 4. Keep the new cluster from repeating the old one's numbers. Fences and lease ids derive from revisions: if
         // the backup ends at revision 100, the old cluster may have given out the fence 150. "start" is the position of

@@ -1,6 +1,8 @@
+using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Features.Backups.S3;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
@@ -8,15 +10,15 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
-/// Reads the backups of one incarnation that follow a restore's target, to show <see cref="RestoredAccess"/> the later
-/// tokens, roles and issuers. It reads the incremental backups and segments, and crosses their gaps by the newest full
-/// backup.
+/// Reads the backups of one incarnation that follow a restore's target or a fork, to show <see cref="RestoredAccess"/>
+/// the later tokens, roles and issuers. It reads the incremental backups and segments, and crosses their gaps by the
+/// newest full backup.
 /// </summary>
 /// <remarks>
 /// A file that is corrupt or withheld must not prevent a restore, so it only limits what is known. An outage of the
 /// bucket or the disk fails the restore, because another attempt can know more.
 /// </remarks>
-/// <param name="incarnation">The name of a later incarnation; null for the one that is restored.</param>
+/// <param name="incarnation">The name of another incarnation; null for the one that is restored.</param>
 /// <param name="scratch">Where a full backup is unpacked for a moment.</param>
 internal sealed class LaterBackups(
     RestoredAccess access,
@@ -34,16 +36,27 @@ internal sealed class LaterBackups(
 
     private readonly HashSet<LaterFile> _unusable = [];
 
-    // The changes up to this revision are none of the later ones. Another incarnation may have used any revision anew.
-    private readonly long _start = incarnation is null ? access.Position.Revision : 0;
+    // The changes up to this revision came before the fork. After it, another incarnation may have used any anew.
+    private long _start;
 
+    // Null if the fork is recorded.
+    private SharedRevisions? _shared;
     private bool _isUnrelated;
 
-    /// <summary>Lists the later files of the restored incarnation, and of each one that has followed it.</summary>
+    /// <summary>The revision up to which the restored rows reflect this incarnation's changes already.</summary>
+    private long Reflected => Math.Max(_start, incarnation is null ? 0 : access.Lineage.KnownOf(incarnation) ?? 0);
+
+    private bool MayBeAncestor => incarnation is not null && access.Lineage.MayDescendFrom(incarnation);
+
+    /// <summary>
+    /// Lists the later files of the restored incarnation, and the files of each other one that is its ancestor or has
+    /// run after the target.
+    /// </summary>
     /// <param name="newName">The name that the restore gives the cluster; null if it keeps its name.</param>
     /// <returns>The restored incarnation has no name.</returns>
     public static async Task<List<(string? Incarnation, List<LaterFile> Files)>> ListAsync(
         AppliedPosition position,
+        Lineage? lineage,
         BackupChain restored,
         BackupLocation location,
         string? newName
@@ -59,19 +72,26 @@ internal sealed class LaterBackups(
         [
             (null, [.. all[own].Where(file => file.Revision >= position.Revision)]),
         ];
-        foreach (var other in all.Where(other => other.Key != own && HasFollowed(other)))
+        foreach (var other in all.Where(other => other.Key != own && Counts(other)))
         {
-            found.Add((other.Key, [.. other]));
+            // A cluster that has started again on empty disks has the same name, and none of the same tokens.
+            var ids = other.Select(file => file.HistoryId).OfType<string>().Distinct().DefaultIfEmpty();
+            foreach (var id in ids.Where(id => lineage?.IsNamesakeOfAncestor(other.Key, id) != true))
+            {
+                found.Add((other.Key, [.. other.Where(file => (file.HistoryId ?? id) == id)]));
+            }
         }
 
         return found;
 
-        // Two restores of one backup have the same epoch, so the later one shows only in its times.
-        bool HasFollowed(IEnumerable<LaterFile> other) =>
-            other.First() is { Epoch: > 1 } one
+        // A first incarnation that is no ancestor is another cluster of the same name.
+        bool Counts(IEnumerable<LaterFile> other) =>
+            other.First() is var one
             && (one.Cluster == first.Cluster || one.Cluster == newName)
-            && other.Any(file => file.CreatedAt > time)
-            && (one.Epoch > first.Epoch || other.All(file => file.CreatedAt > first.CreatedAt));
+            && (
+                lineage?.MayDescendFrom(one.History) == true
+                || (one.Epoch > 1 && other.Any(file => file.CreatedAt > time))
+            );
     }
 
     /// <summary>The header of the newest readable file, which says how its node was protected; null for none.</summary>
@@ -108,17 +128,21 @@ internal sealed class LaterBackups(
 
     public void Read()
     {
-        // Only its rows show what another incarnation has lacked from its start.
-        var full = incarnation is null ? null : ReadNewestFull(after: -1);
+        using var store = access.OpenRows();
+        using var own = store.Read();
+        var newest = files.Select(file => file.Revision).Append(incarnation is null ? own.Position.Revision : 0).Max();
+        var hasNews = incarnation is null || !(newest <= access.Lineage.KnownOf(incarnation));
+        var full = hasNews ? FindStart(own) : newest;
         if (_isUnrelated)
         {
+            access.Discard();
             return;
         }
 
-        var newest = files.Select(file => file.Revision).Append(_start).Max();
-        var gaps = ReadIncrements(newest);
-        full ??= gaps is [var first, ..] ? ReadNewestFull(first.After) : null;
-        gaps = [.. gaps.Where(gap => !(gap.To <= full)).Select(gap => (Math.Max(gap.After, full ?? 0), gap.To))];
+        var gaps = hasNews ? ReadIncrements(newest) : [];
+        gaps = Without(gaps, upTo: Reflected);
+        full ??= gaps is [var first, ..] ? ReadNewestFull(first.After, Observe) : null;
+        gaps = Without(gaps, upTo: full ?? 0);
         var known = gaps is [var open, ..] ? open.After : newest;
         if (gaps is [.., var last])
         {
@@ -129,8 +153,75 @@ internal sealed class LaterBackups(
         }
 
         // An idle cluster makes files that add no revision, and they show that nothing was revoked until then.
-        var time = files.Where(file => file.Revision == known).Max(file => (DateTimeOffset?)file.CreatedAt);
-        access.Conclude(incarnation, known, time ?? UnixTime.FromMicroseconds(access.Position.Time));
+        var time = files.Where(file => file.Revision <= known).Max(file => (DateTimeOffset?)file.CreatedAt);
+        time ??= UnixTime.FromMicroseconds(MayBeAncestor ? 0 : access.Position.Time);
+        var text = RestorableRange.Format(time.Value);
+        access.Conclude(own, new KnownAccess(incarnation, known, text), Reflected, _shared?.AtMost ?? 0);
+
+        static List<(long After, long To)> Without(List<(long After, long To)> gaps, long upTo) =>
+            [.. gaps.Where(gap => gap.To > upTo).Select(gap => (Math.Max(gap.After, upTo), gap.To))];
+    }
+
+    /// <summary>Finds the fork, and the versions that the tokens, roles and issuers had there.</summary>
+    /// <returns>The revision of the newest rows that it has read for that; null for none.</returns>
+    private long? FindStart(IRowReader own)
+    {
+        var known = incarnation is null ? RecordedStart.AtTarget(own) : access.Lineage.FindForkFrom(own, incarnation);
+        if (known is not null)
+        {
+            _start = known.Revision;
+            access.BeginWith(one => access.Lineage.VersionAtStart(known, one));
+            return null;
+        }
+
+        // An incarnation that is no ancestor began at or before its oldest file.
+        var oldest = files.MinBy(file => (file.Revision, file.Since is not null))!;
+        _shared = new SharedRevisions(Math.Min(own.Position.Revision, MayBeAncestor ? long.MaxValue : oldest.Revision));
+        var full = ReadNewestFull(after: -1, ReadRecord);
+        if (_shared is null)
+        {
+            return full;
+        }
+
+        // Its first backup is the most likely to have the history of the fork.
+        if (!MayBeAncestor && _shared.AtLeast < _shared.AtMost && oldest.Since is null && oldest.Revision < full)
+        {
+            _ = TryReadFull(oldest, Compare);
+        }
+
+        // An earlier epoch alone does not make an ancestor, because other clusters may have the same name.
+        _isUnrelated |= (MayBeAncestor ? _shared.AtLeast : _shared.AtMost) == 0;
+        _start = _shared.AtLeast;
+        access.BeginWith(one => _shared.VersionAtFork(own, one.Table, Encoding.UTF8.GetBytes(one.Name)));
+        return full;
+
+        void ReadRecord(IRowReader rows)
+        {
+            _isUnrelated = access.Lineage.IsUnrelatedTo(rows, incarnation!);
+            if (access.Lineage.FindKnownStart(own, rows, incarnation!) is not { } start)
+            {
+                Compare(rows);
+                return;
+            }
+
+            _shared = null;
+            access.BeginWith(one => access.Lineage.VersionAtStart(start, one));
+            Observe(rows);
+        }
+
+        void Compare(IRowReader rows)
+        {
+            _shared!.Compare(new(own, access.Epoch), new(rows, oldest.Epoch));
+            Observe(rows);
+        }
+    }
+
+    private void Observe(IRowReader rows)
+    {
+        var shared =
+            _shared?.AtMost
+            ?? (MayBeAncestor ? _start : Math.Min(files.Min(one => one.Revision), access.Position.Revision));
+        access.Observe(rows, shared, withHistory: _shared is not null);
     }
 
     /// <summary>Reads each incremental backup and segment that adds a revision.</summary>
@@ -138,13 +229,7 @@ internal sealed class LaterBackups(
     private List<(long After, long To)> ReadIncrements(long newest)
     {
         List<(long After, long To)> gaps = [];
-        List<LaterFile> sorted =
-        [
-            .. files
-                .Where(file => file.Since is not null)
-                .OrderBy(file => file.Since)
-                .ThenByDescending(file => file.Revision),
-        ];
+        var sorted = SortedIncrements();
         var reached = _start;
         for (var next = 0; next < sorted.Count; )
         {
@@ -217,45 +302,65 @@ internal sealed class LaterBackups(
     }
 
     /// <summary>
-    /// Returns the revision of the full backup that it has read; null if none after a revision is usable.
+    /// Returns the revision of the rows that it has read; null if no full backup after one is usable.
     /// </summary>
-    private long? ReadNewestFull(long after) =>
+    private long? ReadNewestFull(long after, Action<IRowReader> read) =>
         files
             .Where(file => file.Since is null && file.Revision > after && !_unusable.Contains(file))
             .OrderByDescending(file => file.Revision)
-            .FirstOrDefault(TryReadFull)
-            ?.Revision;
+            .Select(file => TryReadFull(file, read))
+            .FirstOrDefault(revision => revision is not null);
 
-    private bool TryReadFull(LaterFile file)
+    private long? TryReadFull(LaterFile full, Action<IRowReader> read)
     {
-        warn($"unpacking {file.Input.Name} for a moment, to find later revocations");
-        try
-        {
-            var chain = new BackupChain([file.Input], target: default) { SkipsLeaderlessRows = true };
-            chain.Assemble(scratch);
-            using var store = RowStore.Open(scratch);
-            using var rows = store.Read();
-            _isUnrelated = incarnation is not null && access.Lineage.IsUnrelatedTo(rows, incarnation);
-            if (_isUnrelated)
-            {
-                return true;
-            }
+        warn($"unpacking {full.Input.Name} for a moment, to find later revocations");
 
-            // Another incarnation began at or before its oldest file. It never had what was created after that.
-            var shared = incarnation is null ? _start : files.Min(one => one.Revision);
-            access.Observe(rows, Math.Min(shared, access.Position.Revision), incarnation);
-            return true;
-        }
-        catch (Exception failed) when (IsFaultOfFile(failed))
+        // An unrecorded fork may lie after an ancestor's last full backup, so its rows are brought up to date.
+        List<LaterFile> some = [full];
+        foreach (var file in _shared is not null && MayBeAncestor ? SortedIncrements() : [])
         {
-            Drop(file, failed);
-            return false;
+            if (file.Since <= some[^1].Revision && file.Revision > some[^1].Revision)
+            {
+                some.Add(file);
+            }
         }
-        finally
+
+        while (true)
         {
-            LocalDisk.Instance.DeleteFolder(scratch);
+            var chain = new BackupChain(some.ConvertAll(file => file.Input), default) { SkipsLeaderlessRows = true };
+            try
+            {
+                chain.Assemble(scratch);
+                using var store = RowStore.Open(scratch);
+                using var rows = store.Read();
+                read(rows);
+                return rows.Position.Revision;
+            }
+            catch (Exception failed) when (IsFaultOfFile(failed))
+            {
+                // The chain opens files ahead, so only an attempt with the full backup alone shows that it is at fault.
+                if (some.Count == 1)
+                {
+                    Drop(full, failed);
+                    return null;
+                }
+
+                some = some[..(chain.Progress.Files < some.Count ? Math.Max(1, chain.Progress.Files) : 1)];
+            }
+            finally
+            {
+                LocalDisk.Instance.DeleteFolder(scratch);
+            }
         }
     }
+
+    private List<LaterFile> SortedIncrements() =>
+        [
+            .. files
+                .Where(file => file.Since is not null)
+                .OrderBy(file => file.Since)
+                .ThenByDescending(file => file.Revision),
+        ];
 
     private void Drop(LaterFile file, Exception failure)
     {

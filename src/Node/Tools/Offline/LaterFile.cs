@@ -1,7 +1,7 @@
 using System.Globalization;
 using RaftCluster.Node.Features.Backups;
-using RaftCluster.Node.Features.Backups.Age;
 using RaftCluster.Node.Features.Backups.Archive;
+using RaftCluster.Node.Features.Backups.S3;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -16,6 +16,19 @@ internal sealed record LaterFile(
     DateTimeOffset CreatedAt
 )
 {
+    /// <summary>
+    /// The random id that tells apart clusters with one <see cref="History"/>; null if it is not known.
+    /// </summary>
+    public string? HistoryId
+    {
+        get;
+        init =>
+            field =
+                value is null || HistoryIds.IsBranch(value) || History.Contains(value, StringComparison.Ordinal)
+                    ? null
+                    : value;
+    }
+
     public string Cluster => History[..History.LastIndexOf('-', History.LastIndexOf('-') - 1)];
 
     public int Epoch => EpochOf(History);
@@ -25,35 +38,32 @@ internal sealed record LaterFile(
             ? epoch
             : 0;
 
-    /// <summary>Finds them among files that were named one by one, and in the directories of those.</summary>
-    public static List<LaterFile> Beside(
-        List<string> named,
-        long revision,
-        DateTimeOffset time,
-        BackupHeader restored,
-        AgeIdentities identities,
-        Action<string> warn
-    )
+    /// <summary>Finds them by their headers, among files that no listing describes.</summary>
+    public static List<LaterFile> Among(IEnumerable<BackupInput> inputs, BackupHeader restored, Action<string> warn)
     {
         List<LaterFile> found = [];
         List<string> errors = [];
-        var paths = named.ConvertAll(Path.GetFullPath);
-        foreach (var folder in paths.Select(Path.GetDirectoryName).Distinct().ToList())
+        foreach (var input in inputs)
         {
-            Try(() => paths.AddRange(Directory.GetFiles(folder!).Where(MayBeLater)));
-        }
-
-        foreach (var input in paths.Distinct().Select(path => BackupInput.Of(path, identities)))
-        {
-            Try(() =>
+            try
             {
                 var header = input.ReadHeader();
                 if (!IsNamesake(header, restored))
                 {
                     var history = BackupOwner.Of(header).History;
-                    found.Add(new LaterFile(input, history, header.Since, header.Revision, header.CreatedAt));
+                    found.Add(
+                        new LaterFile(input, history, header.Since, header.Revision, header.CreatedAt)
+                        {
+                            HistoryId = header.HistoryId,
+                        }
+                    );
                 }
-            });
+            }
+            catch (Exception failed)
+                when (failed is BackupException or S3RejectedException or IOException or UnauthorizedAccessException)
+            {
+                errors.AddRange(HasSuffix(input.Name) ? [failed.Message] : []);
+            }
         }
 
         if (errors is [var first, ..])
@@ -62,27 +72,10 @@ internal sealed record LaterFile(
         }
 
         return found;
-
-        bool MayBeLater(string path) =>
-            ArchivedFile.Parse(path, history: "", bytes: 0) is { } scheduled
-                ? scheduled.Revision >= revision || scheduled.CreatedAt > time || scheduled.Epoch > restored.Epoch
-                : Path.GetExtension(path)
-                    is BackupFormat.Suffix
-                        or BackupFormat.SegmentSuffix
-                        or BackupFormat.EncryptedSuffix;
-
-        void Try(Action read)
-        {
-            try
-            {
-                read();
-            }
-            catch (Exception failed) when (failed is BackupException or IOException or UnauthorizedAccessException)
-            {
-                errors.Add(failed.Message);
-            }
-        }
     }
+
+    public static bool HasSuffix(string path) =>
+        Path.GetExtension(path) is BackupFormat.Suffix or BackupFormat.SegmentSuffix or BackupFormat.EncryptedSuffix;
 
     // A cluster that has started again on empty disks has the same id. An early header may lack the other two marks.
     private static bool IsNamesake(BackupHeader one, BackupHeader other) =>

@@ -12,13 +12,16 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <remarks>
 /// Without that record, a later restore can't tell what an incarnation has revoked from what it never had. For example,
 /// a test copy is restored from Monday's backup, and the original creates a token on Tuesday. The copy's backups lack
-/// that token, just as if it had been deleted there.
+/// that token, just as if it had been deleted there. Older releases write no record, so <see cref="SharedRevisions"/>
+/// then looks for the fork.
 /// </remarks>
 internal sealed class Lineage
 {
     private const int BytesPerEntry = 1 << 20;
 
     private readonly List<string> _ancestors;
+
+    private readonly Dictionary<string, string?> _historyIds = [];
 
     // For each incarnation, the revision up to which the rows already reflect its revocations.
     private readonly Dictionary<string, long> _known = [];
@@ -32,6 +35,7 @@ internal sealed class Lineage
         foreach (var (_, fork) in ForksOf(rows, incarnation))
         {
             _ancestors.Add(fork.Parent);
+            _historyIds[fork.Parent] = fork.HistoryId;
             foreach (var (other, revision) in fork.Known.Append(new(fork.Parent, fork.Revision)))
             {
                 _known[other] = Math.Max(revision, _known.GetValueOrDefault(other));
@@ -62,31 +66,45 @@ internal sealed class Lineage
     }
 
     /// <summary>
-    /// Finds the newest recorded start that a later incarnation descends from, and whose revocations the restored rows
+    /// The revision up to which the rows already reflect an incarnation's revocations; null for none.
+    /// </summary>
+    public long? KnownOf(string incarnation) => _known.TryGetValue(incarnation, out var known) ? known : null;
+
+    /// <summary>
+    /// Whether an incarnation is an ancestor, or may be one because the records end before its epoch.
+    /// </summary>
+    public bool MayDescendFrom(string incarnation) =>
+        _ancestors.Contains(incarnation) || LaterFile.EpochOf(incarnation) < LaterFile.EpochOf(_ancestors[^1]);
+
+    /// <summary>Whether another cluster has used an ancestor's name, as its history id shows.</summary>
+    public bool IsNamesakeOfAncestor(string incarnation, string? historyId) =>
+        historyId is not null && (_historyIds.GetValueOrDefault(incarnation) ?? historyId) != historyId;
+
+    /// <summary>Finds where the restored rows have left an ancestor; null if it is not recorded as one.</summary>
+    public RecordedStart? FindForkFrom(IRowReader own, string ancestor) =>
+        ForksOf(own, _ancestors[0])
+            .Where(one => one.Fork.Parent == ancestor)
+            .Select(one => new RecordedStart(own, one.Incarnation, one.Fork.Revision))
+            .FirstOrDefault();
+
+    /// <summary>
+    /// Finds the newest recorded start that another incarnation descends from, and whose revocations the restored rows
     /// reflect. All that it has changed since is news.
     /// </summary>
-    /// <returns>
-    /// The incarnation that began there, and whether its record is in the restored rows instead of the later ones. Null
-    /// if no start is recorded, or if the later incarnation descends from the restore's target itself.
-    /// </returns>
-    public (string Incarnation, bool IsOwn)? FindKnownStart(IRowReader later, string incarnation)
+    /// <returns>Null if the records don't connect the two.</returns>
+    public RecordedStart? FindKnownStart(IRowReader own, IRowReader other, string incarnation)
     {
-        foreach (var (child, fork) in ForksOf(later, incarnation))
+        foreach (var (child, fork) in ForksOf(other, incarnation))
         {
-            if (_ancestors.Contains(child))
-            {
-                break;
-            }
-
             if (Knows(fork.Parent, fork.Revision))
             {
-                return (child, IsOwn: false);
+                return new RecordedStart(other, child, fork.Revision);
             }
 
-            // Both have left this parent, and the restored rows did so first.
-            if (_ancestors.IndexOf(fork.Parent) is > 0 and var parent)
+            // The restored rows have left this parent first, or end before that fork.
+            if (_ancestors.Contains(fork.Parent))
             {
-                return (_ancestors[parent - 1], IsOwn: true);
+                return FindForkFrom(own, fork.Parent) ?? RecordedStart.AtTarget(own);
             }
         }
 
@@ -100,26 +118,40 @@ internal sealed class Lineage
         return own != other && LaterFile.EpochOf(own) == 1 && LaterFile.EpochOf(other) == 1;
     }
 
-    /// <summary>The version of a token, role or issuer against which a later incarnation's versions are news.</summary>
-    /// <param name="rows">The rows that have the record of the start.</param>
-    /// <param name="start">The incarnation that <see cref="FindKnownStart"/> has found.</param>
+    /// <summary>The version of a token, role or issuer against which another incarnation's versions are news.</summary>
     /// <returns>Null if it began without one.</returns>
-    public AccessVersion? VersionAtStart(IRowReader rows, string start, string table, string name)
+    public AccessVersion? VersionAtStart(RecordedStart start, RestoredCredential own)
     {
-        if (Notes.ForkOf(rows, NoteOf(start, table, name)) is not [_, ..] note)
+        if (start.Incarnation is null)
+        {
+            return own.Restored;
+        }
+
+        if (RecordOf(start.Rows, start.Incarnation, own) is not { } one)
         {
             return null;
         }
 
         // The restore that began it has repeated some reductions. If the restored rows reflect those already, they may
         // have been made up for since, as when a token got a new secret.
-        var one = JsonSerializer.Deserialize(note, OfflineJson.Default.InheritedAccess)!;
         var isRepetitionKnown = one.Repeated is { } repeated && repeated.All(from => Knows(from.Key, from.Value));
-        return (isRepetitionKnown ? one.Left : one.Value) is { } value ? new AccessVersion(one.Created, value) : null;
+        return isRepetitionKnown ? one.VersionOf(one.Left) : one.VersionOf(one.Value) ?? own.Restored;
     }
 
-    private bool Knows(string incarnation, long revision) =>
-        _known.TryGetValue(incarnation, out var known) && revision <= known;
+    /// <summary>
+    /// The record of an earlier restore that has repeated an incarnation's reductions; null for none.
+    /// </summary>
+    public InheritedAccess? FindRepetition(IRowReader rows, string incarnation, RestoredCredential own) =>
+        _ancestors
+            .Select(ancestor => RecordOf(rows, ancestor, own))
+            .FirstOrDefault(one => one?.Repeated?.ContainsKey(incarnation) == true);
+
+    private static InheritedAccess? RecordOf(IRowReader rows, string incarnation, RestoredCredential of) =>
+        Notes.ForkOf(rows, NoteOf(incarnation, of.Table, of.Name)) is [_, ..] note
+            ? JsonSerializer.Deserialize(note, OfflineJson.Default.InheritedAccess)
+            : null;
+
+    private bool Knows(string incarnation, long revision) => revision <= KnownOf(incarnation);
 
     /// <summary>The recorded starts of an incarnation and of its ancestors, the newest first.</summary>
     private static IEnumerable<(string Incarnation, Fork Fork)> ForksOf(IRowReader rows, string incarnation)
@@ -142,14 +174,27 @@ internal sealed class Lineage
 /// <param name="Parent">The incarnation that was restored or recovered.</param>
 /// <param name="Revision">The last revision that it has from its parent.</param>
 /// <param name="Known">For each incarnation, the revision up to which the restore has repeated its revocations.</param>
-internal sealed record Fork(string Parent, long Revision, Dictionary<string, long> Known);
+/// <param name="HistoryId">The parent's <c>BackupHeader.HistoryId</c>; null if it had drawn none.</param>
+internal sealed record Fork(string Parent, long Revision, Dictionary<string, long> Known, string? HistoryId = null);
+
+/// <summary>A fork from which on another incarnation's changes are news.</summary>
+/// <param name="Rows">The rows that have its record.</param>
+/// <param name="Incarnation">The one that began there; null if that is the restore's target itself.</param>
+internal sealed record RecordedStart(IRowReader Rows, string? Incarnation, long Revision)
+{
+    public static RecordedStart AtTarget(IRowReader own) => new(own, Incarnation: null, own.Position.Revision);
+}
 
 /// <summary>A token, a role or an issuer that an incarnation has from its parent.</summary>
 /// <param name="Created">The revision that created its row.</param>
-/// <param name="Value">Its row at the fork.</param>
-internal sealed record InheritedAccess(string Table, string Name, long Created, byte[] Value)
+/// <param name="Value">Its row at the fork; null if it changed after an entry that a recovery skipped.</param>
+internal sealed record InheritedAccess(string Table, string Name, long Created, byte[]? Value)
 {
-    /// <summary>For each incarnation, the last revision whose reduction the restore has repeated; null for none.</summary>
+    private static readonly string[] _tables = [SystemTables.Tokens, SystemTables.Roles, SystemTables.Issuers];
+
+    /// <summary>
+    /// For each incarnation, the last revision whose reduction the restore has repeated; null for none.
+    /// </summary>
     public Dictionary<string, long>? Repeated { get; init; }
 
     /// <summary>Its row after those reductions; null if there were none, or if they have revoked it.</summary>
@@ -158,8 +203,39 @@ internal sealed record InheritedAccess(string Table, string Name, long Created, 
     /// <summary>Reads all tokens, roles and issuers.</summary>
     public static List<InheritedAccess> Of(IRowReader rows) =>
         [
-            .. from table in (string[])[SystemTables.Tokens, SystemTables.Roles, SystemTables.Issuers]
+            .. from table in _tables
             from row in rows.Range(table, KeyRange.All, rows.Position.Revision)
             select new InheritedAccess(table, Encoding.UTF8.GetString(row.Key.Span), row.Created, row.Value.ToArray()),
         ];
+
+    /// <summary>
+    /// Reads those of recovered rows. After a skipped entry, the rows are not those of any revision of their parent. So
+    /// the fork lies before that entry, and the later changes count as repeated ones.
+    /// </summary>
+    public static IEnumerable<InheritedAccess> Of(IRowReader rows, Fork fork)
+    {
+        var all = Of(rows).ToDictionary(one => (one.Table, one.Name));
+        using var log = rows.Changes(new ChangePosition(Math.Max(fork.Revision + 1, rows.OldestRevision)));
+        log.ShowsRanges = true;
+        while (log.NextTransaction())
+        {
+            while (log.NextChange())
+            {
+                var (table, name) = (Encoding.UTF8.GetString(log.Table), Encoding.UTF8.GetString(log.Key));
+                if (_tables.Contains(table) && log.Kind != ChangeOperation.Clear)
+                {
+                    var row = rows.Get(table, log.Key, rows.Position.Revision);
+                    all[(table, name)] = new InheritedAccess(table, name, row?.Created ?? 0, Value: null)
+                    {
+                        Repeated = new() { [fork.Parent] = log.Revision },
+                        Left = row?.Value.ToArray(),
+                    };
+                }
+            }
+        }
+
+        return all.Values;
+    }
+
+    public AccessVersion? VersionOf(byte[]? value) => value is null ? null : new AccessVersion(Created, value);
 }

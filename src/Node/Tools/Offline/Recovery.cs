@@ -381,10 +381,10 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     )
     {
         var ancestry = Ancestry.Load(chosen.Path)!;
-        if (!raises && !MayHaveLeaderlessTables(chosen) && trial.LostAccessChanges is [])
+        if (!raises && !MayHaveLeaderlessTables(chosen) && !trial.HasAccess)
         {
-            // Only tables without a leader need the fork. There are none, so record that nothing is shared, which saves
-            // opening the rows.
+            // Only tables without a leader and tokens need the fork. There are none, so record that nothing is shared,
+            // which saves opening the rows.
             ancestry.ForkedAt(revision: 0).Save(chosen.Path);
             return null;
         }
@@ -393,8 +393,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         await using var storage = await OpenAsync(chosen, identity);
         RowReplay.Apply(storage.Rows, storage.Log, storage.Log.LastIndex);
 
-        // Without some entries, the rows are not those of any revision of the old cluster.
-        var lineage = Skips.Count == 0 ? LineageOf(storage.Rows, chosen.Identity!, identity) : [];
+        var lineage = LineageOf(storage.Rows, trial, chosen, identity);
         if (trial.LostAccessChanges is [_, ..] lost)
         {
             // Losing writes must not bring back a revoked token.
@@ -418,11 +417,18 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         return raisedTo;
     }
 
-    private static IEnumerable<byte[][]> LineageOf(RowStore rows, NodeIdentity parent, NodeIdentity identity)
+    private static IEnumerable<byte[][]> LineageOf(
+        RowStore rows,
+        RecoveryTrial trial,
+        SurvivingFolder chosen,
+        NodeIdentity identity
+    )
     {
         using var view = rows.Read();
-        var fork = new Fork(IncarnationOf(parent), view.Position.Revision, Known: []);
-        return Lineage.Record(IncarnationOf(identity), fork, InheritedAccess.Of(view));
+        var parent = IncarnationOf(chosen.Identity!);
+        var historyId = chosen.Members?.Nonce > 0 ? $"{HistoryIdOf(chosen):x16}" : null;
+        var fork = new Fork(parent, trial.BeforeSkips, Known: new() { [parent] = view.Position.Revision }, historyId);
+        return Lineage.Record(IncarnationOf(identity), fork, InheritedAccess.Of(view, fork));
     }
 
     /// <summary>The name under which its cluster's backups are kept.</summary>

@@ -55,6 +55,9 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
     /// <summary>The revision after the last entry.</summary>
     public long Revision { get; private set; }
 
+    /// <summary>The revision before the first entry that is left out; the last one if none is.</summary>
+    public long BeforeSkips { get; private set; }
+
     /// <summary>Up to this revision, the leaderless tables are those of the old cluster.</summary>
     public long Fork { get; private set; }
 
@@ -69,6 +72,9 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         );
 
     public bool HasEtcdClients { get; private set; }
+
+    /// <summary>Whether the rows or <see cref="LostAccessChanges"/> have a token, a role or an issuer.</summary>
+    public bool HasAccess { get; private set; }
 
     /// <summary>The changes of tokens, roles and issuers that a node has applied, and that are in no log.</summary>
     public byte[][] LostAccessChanges { get; private set; } = [];
@@ -196,7 +202,12 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         using var view = rows.Read();
         (Revision, HasEtcdClients) = (view.Position.Revision, Notes.HasEtcdClients(view));
         LostAccessChanges = AccessJournal.ChangesAfter(rows.Applied, AllStores);
-        Fork = skips.All(index => index > rows.Applied.Index) ? Revision : Fork;
+        HasAccess = LostAccessChanges is [_, ..] || InheritedAccess.Of(view) is [_, ..];
+        if (skips.All(index => index > rows.Applied.Index))
+        {
+            Fork = BeforeSkips = Revision;
+        }
+
         var later = new TableRouter(rows).Leaderless.Where(table => table.Created > Fork).ToList();
         if (later.Count > 0 && rows.Applied.Index == Chosen.Last.Index)
         {

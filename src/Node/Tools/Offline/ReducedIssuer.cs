@@ -15,13 +15,21 @@ internal static class ReducedIssuer
 {
     private static readonly string[] _keyMembers = ["kty", "kid", "alg", "n", "e", "crv", "x", "y"];
 
-    public static Reduction Of(byte[] restored, byte[] changed)
+    /// <summary>
+    /// What a change leaves of a restored issuer. It withdraws only keys that the version before it had.
+    /// </summary>
+    public static Reduction Of(byte[] restored, byte[] before, byte[] changed)
     {
-        var (issuer, laterIssuer) = (Read(restored), Read(changed));
-        var (own, later) = (issuer.Definition, laterIssuer.Definition);
+        var (issuer, earlierIssuer, laterIssuer) = (Read(restored), Read(before), Read(changed));
+        var own = issuer.Definition;
+        var withdrawn = earlierIssuer.Keys.Keys.Select(TextOf).Except(laterIssuer.Keys.Keys.Select(TextOf)).ToHashSet();
+        var keys = new KeySet(issuer.Keys.Keys.RemoveAll(key => withdrawn.Contains(TextOf(key))), Error: null);
+
+        // A change of only the keys, as when a leader has fetched others, leaves the rest of the definition.
+        var later = JsonNode.DeepEquals(WithoutKeys(earlierIssuer), WithoutKeys(laterIssuer))
+            ? own
+            : laterIssuer.Definition;
         string[] audiences = [.. AudiencesOf(own).Intersect(AudiencesOf(later))];
-        var laterKeys = laterIssuer.Keys.Keys.Select(TextOf).ToHashSet();
-        var keys = new KeySet(issuer.Keys.Keys.RemoveAll(key => !laterKeys.Contains(TextOf(key))), Error: null);
         if (!TrustsSameSource(own, later) || audiences is [] || (own.Keys is not null && keys.Keys.IsEmpty))
         {
             return Reduction.Removal("it was defined anew, for other keys or other JWTs");
@@ -85,11 +93,12 @@ internal static class ReducedIssuer
         }
     }
 
-    /// <summary>A later version, with the restored one's definition if a leader has only fetched other keys.</summary>
-    public static byte[] WithOwnDefinitionIfUnchanged(byte[] restored, byte[] before, byte[] changed) =>
-        Read(changed) is var later && JsonElement.DeepEquals(Read(before).Definition.Json, later.Definition.Json)
-            ? (later with { Definition = Read(restored).Definition }).ToJson()
-            : changed;
+    private static JsonObject WithoutKeys(Issuer issuer)
+    {
+        var json = JsonNode.Parse(issuer.Definition.Json.GetRawText())!.AsObject();
+        json["keys"] = issuer.Definition.Keys is not null;
+        return json;
+    }
 
     private static Issuer Read(byte[] value) =>
         Issuer.Read(new Row(Key: default, value, SystemTables.ContentType, Revision: 0, Created: 0, Version: 0));

@@ -5,10 +5,13 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <summary>Computes what two versions of a token or a role both allow, for <see cref="RestoredAccess"/>.</summary>
 internal static class ReducedRights
 {
-    public static Reduction OfToken(byte[] restored, byte[] changed)
+    /// <summary>
+    /// What a change leaves of a restored token. It replaces only the secret of the version before it.
+    /// </summary>
+    public static Reduction OfToken(byte[] restored, byte[] before, byte[] changed)
     {
         var (own, later) = (TokenRow.Read(restored), TokenRow.Read(changed));
-        var hasOtherSecret = !own.Hash.SequenceEqual(later.Hash);
+        var hasOtherSecret = own.Hash.SequenceEqual(TokenRow.Read(before).Hash) && !own.Hash.SequenceEqual(later.Hash);
         if (hasOtherSecret && own.Password is null)
         {
             return Reduction.Removal("its secret was replaced");
@@ -62,11 +65,8 @@ internal static class ReducedRights
         static string TextOf(Scope scope) => scope.ToString();
     }
 
-    /// <summary>A later version of a token, with the restored one's secret unless its change has set another.</summary>
-    public static byte[] WithOwnSecretIfUnchanged(byte[] restored, byte[] before, byte[] changed) =>
-        TokenRow.Read(changed) is var later && later.Hash.SequenceEqual(TokenRow.Read(before).Hash)
-            ? (later with { Hash = TokenRow.Read(restored).Hash }).ToJson()
-            : changed;
+    public static byte[] WithSecretOf(byte[] restored, byte[] token) =>
+        (TokenRow.Read(token) with { Hash = TokenRow.Read(restored).Hash }).ToJson();
 
     /// <summary>Whether a token had expired by a time, and the restored one has another secret.</summary>
     public static bool HasExpiredAndIsReplaced(byte[] token, DateTimeOffset time, byte[] restored) =>

@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Features.Backups;
-using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
@@ -22,6 +21,7 @@ internal sealed class RestoredAccess
 
     // The later rows of $revoked. Without them, 'site check' would copy a revoked token back from another site.
     private readonly Dictionary<string, byte[]> _revokedAtSite = [];
+    private readonly List<SystemChange> _collected = [];
     private readonly List<KnownAccess> _known = [];
     private bool _hasAddedRevision;
 
@@ -39,12 +39,16 @@ internal sealed class RestoredAccess
 
     public Lineage Lineage { get; }
 
+    public int Epoch => LaterFile.EpochOf(_incarnation);
+
     /// <summary>What the new incarnation inherits.</summary>
     public IEnumerable<InheritedAccess> Inherited => _credentials.Values.Select(one => one.Inherited);
 
     /// <inheritdoc cref="Fork.Known"/>
     public Dictionary<string, long> Known =>
-        _known.ToDictionary(one => one.History ?? _incarnation, one => one.Revision);
+        _known
+            .GroupBy(one => one.History ?? _incarnation)
+            .ToDictionary(same => same.Key, same => same.Min(one => one.Revision));
 
     /// <summary>Reads the restored rows of an incarnation. Returns null if they give nobody access.</summary>
     public static RestoredAccess? Of(string folder, string incarnation)
@@ -55,75 +59,98 @@ internal sealed class RestoredAccess
         return access._credentials.Count > 0 ? access : null;
     }
 
-    /// <summary>Collects a later change.</summary>
-    public void Observe(SystemChange later)
-    {
-        var name = Encoding.UTF8.GetString(later.Key);
-        if (later.Table == SystemTables.Revoked)
-        {
-            _revokedAtSite.Remove(name);
-            if (later.Value is not null)
-            {
-                _revokedAtSite[name] = later.Value;
-            }
-        }
-        else
-        {
-            _credentials.GetValueOrDefault((later.Table, name))?.Add(later);
-        }
-    }
+    /// <summary>Opens the restored rows.</summary>
+    public RowStore OpenRows() => RowStore.Open(_folder);
 
-    /// <summary>Collects what later rows have and lack.</summary>
-    /// <param name="shared">The last revision that their history can have in common with the restored one.</param>
-    /// <param name="incarnation">The name of their incarnation; null for the restored one.</param>
-    public void Observe(IRowReader later, long shared, string? incarnation)
-    {
-        var (revision, time) = (later.Position.Revision, later.Position.Time);
-
-        // Without a known start, the later rows are taken to descend from the restored ones.
-        var start = incarnation is null ? null : Lineage.FindKnownStart(later, incarnation);
-        using var ownStore = start is { IsOwn: true } ? RowStore.Open(_folder) : null;
-        using var ownRows = ownStore?.Read();
-        foreach (var ((table, name), own) in _credentials)
-        {
-            var key = Encoding.UTF8.GetBytes(name);
-            if (start is not null)
-            {
-                own.First = Lineage.VersionAtStart(ownRows ?? later, start.Value.Incarnation, table, name);
-            }
-
-            if (later.Get(table, key, revision) is { } row)
-            {
-                own.Add(new SystemChange(row.Revision, time, table, key, row.Created, row.Value.ToArray()));
-            }
-            else if (start is not null || (own.Created <= shared && MayHaveHad(later, table, key, own.Created)))
-            {
-                var absence = new SystemChange(revision, time, table, key, Created: 0, Value: null);
-                own.Add(absence, incarnation is null ? null : $"the later {incarnation} lacks it");
-            }
-        }
-
-        foreach (var row in later.Range(SystemTables.Revoked, KeyRange.All, revision))
-        {
-            if (row.Revision > shared)
-            {
-                _revokedAtSite[Encoding.UTF8.GetString(row.Key.Span)] = row.Value.ToArray();
-            }
-        }
-    }
-
-    /// <summary>Repeats the reductions among what was collected of an incarnation.</summary>
-    /// <param name="incarnation">Its name; null for the restored one.</param>
-    /// <param name="revision">The last revision up to which no change was missed.</param>
-    /// <param name="time">The time of that revision.</param>
-    public void Conclude(string? incarnation, long revision, DateTimeOffset time)
+    /// <summary>Sets the versions against which those of the incarnation that is being read are news.</summary>
+    public void BeginWith(Func<RestoredCredential, AccessVersion?> first)
     {
         foreach (var own in _credentials.Values)
         {
-            own.RepeatReductions(incarnation ?? _incarnation);
+            own.First = first(own);
+        }
+    }
+
+    /// <summary>Collects a later change.</summary>
+    public void Observe(SystemChange later)
+    {
+        if (later.Table == SystemTables.Revoked || _credentials.ContainsKey((later.Table, NameOf(later))))
+        {
+            _collected.Add(later);
+        }
+    }
+
+    /// <summary>Forgets what was collected of an incarnation.</summary>
+    public void Discard() => _collected.Clear();
+
+    /// <summary>Collects what later rows have and lack.</summary>
+    /// <param name="shared">The last revision that their history can have in common with the restored one.</param>
+    /// <param name="withHistory">Whether to collect the older versions that they still have, too.</param>
+    public void Observe(IRowReader later, long shared, bool withHistory)
+    {
+        var (revision, time) = (later.Position.Revision, later.Position.Time);
+        foreach (var (table, name) in _credentials.Keys)
+        {
+            var key = Encoding.UTF8.GetBytes(name);
+            for (var at = revision; at >= (withHistory ? later.OldestRevision : revision); at--)
+            {
+                if (later.Get(table, key, at) is not { } row)
+                {
+                    _collected.Add(new SystemChange(at, time, table, key, Created: 0, Value: null));
+                    break;
+                }
+
+                at = row.Revision;
+                _collected.Add(new SystemChange(at, time, table, key, row.Created, row.Value.ToArray()));
+            }
         }
 
-        _known.Add(new KnownAccess(incarnation, revision, RestorableRange.Format(time)));
+        _collected.AddRange(
+            from row in later.Range(SystemTables.Revoked, KeyRange.All, revision)
+            where row.Revision > shared
+            select new SystemChange(
+                row.Revision,
+                time,
+                SystemTables.Revoked,
+                row.Key.ToArray(),
+                row.Created,
+                row.Value.ToArray()
+            )
+        );
+    }
+
+    /// <summary>Repeats the reductions among what was collected of an incarnation.</summary>
+    /// <param name="rows">The restored rows.</param>
+    /// <param name="known">The incarnation, and the last revision up to which no change was missed.</param>
+    /// <param name="reflected">The revision up to which the restored rows reflect it already.</param>
+    /// <param name="mayBeShared">The last revision that both may have, if their fork is not recorded.</param>
+    public void Conclude(IRowReader rows, KnownAccess known, long reflected, long mayBeShared)
+    {
+        var name = known.History ?? _incarnation;
+        var where = known.History is null ? "" : $"in {name}, ";
+        var changes = _collected.OrderBy(one => one.Revision).ToLookup(one => (one.Table, Name: NameOf(one)));
+        foreach (var own in _credentials.Values)
+        {
+            // What an earlier restore has repeated may have been made up for since.
+            var earlier = known.History is null ? null : Lineage.FindRepetition(rows, name, own);
+            own.First = earlier is null ? own.First : earlier.VersionOf(earlier.Left);
+            var after = Math.Max(reflected, earlier?.Repeated![name] ?? 0);
+            own.RepeatReductions(changes[(own.Table, own.Name)], name, after, mayBeShared, where);
+        }
+
+        foreach (
+            var row in changes.Where(row => row.Key.Table == SystemTables.Revoked && row.Last().Revision > reflected)
+        )
+        {
+            _revokedAtSite.Remove(row.Key.Name);
+            if (row.Last().Value is { } value)
+            {
+                _revokedAtSite[row.Key.Name] = value;
+            }
+        }
+
+        Discard();
+        _known.Add(known);
     }
 
     /// <summary>Applies the reductions to the restored rows, as one more entry.</summary>
@@ -166,7 +193,7 @@ internal sealed class RestoredAccess
             output.WriteLine($"repeated   the revocations and reductions of rights after revision {Position.Revision}");
         }
 
-        foreach (var (kind, name, revoked, reasons) in Describe().Changes)
+        foreach (var (kind, name, revoked, reasons, _) in Describe().Changes)
         {
             output.WriteLine(
                 $"{(revoked ? "revoked" : "reduced")}    {kind} {OneLine.Of(name)}: {string.Join("; ", reasons)}"
@@ -178,6 +205,14 @@ internal sealed class RestoredAccess
             output.WriteLine(
                 $"access     revocations{(incarnation is null ? "" : $" in {incarnation}")} are known up to revision "
                     + $"{revision}, {time}: repeat any later one before clients connect"
+            );
+        }
+
+        if (Reduced.Any(one => one.IsUncertain))
+        {
+            output.WriteLine(
+                "Where the backups can't tell, access is not given back. If you know that the other incarnation has "
+                    + "revoked nothing, move its files away and restore again."
             );
         }
 
@@ -194,7 +229,15 @@ internal sealed class RestoredAccess
     public AccessOutput Describe() =>
         new(
             _hasAddedRevision,
-            [.. Reduced.Select(one => new LostAccess(one.Table[1..^1], one.Name, one.Value is null, one.Reasons))],
+            [
+                .. Reduced.Select(one => new LostAccess(
+                    one.Table[1..^1],
+                    one.Name,
+                    one.Value is null,
+                    one.Reasons,
+                    one.IsUncertain
+                )),
+            ],
             _known
         );
 
@@ -209,9 +252,7 @@ internal sealed class RestoredAccess
             one => one.Key
         );
 
-    /// <summary>A test copy of an older backup has used the row's revision for something else.</summary>
-    private static bool MayHaveHad(IRowReader later, string table, byte[] key, long created) =>
-        created < later.OldestRevision || later.Get(table, key, created) is not null;
+    private static string NameOf(SystemChange change) => Encoding.UTF8.GetString(change.Key);
 
     private static Operation ChangeOf(string table, string name, byte[]? value) =>
         value is null
@@ -223,9 +264,10 @@ internal sealed class RestoredAccess
 /// <param name="Repeated">Whether the restore has added revisions after its target.</param>
 internal sealed record AccessOutput(bool Repeated, List<LostAccess> Changes, List<KnownAccess> KnownUpTo);
 
-internal sealed record LostAccess(string Kind, string Name, bool Revoked, string[] Reasons);
+/// <param name="Uncertain">Whether the backups can't tell if another incarnation took it away, or never had it.</param>
+internal sealed record LostAccess(string Kind, string Name, bool Revoked, string[] Reasons, bool Uncertain);
 
-/// <param name="History">A later incarnation; null for the one that was restored.</param>
+/// <param name="History">Another incarnation; null for the one that was restored.</param>
 internal sealed record KnownAccess(string? History, long Revision, string Time);
 
 /// <summary>What is left of a token, a role or an issuer after a later version of it.</summary>

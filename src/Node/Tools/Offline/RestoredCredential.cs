@@ -7,19 +7,14 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <summary>A restored token, role or issuer, and what its later versions leave of it.</summary>
 internal sealed class RestoredCredential(InheritedAccess restored)
 {
-    private const string Deleted = "it was deleted";
-
     private readonly Dictionary<string, long> _repeated = [];
-
-    // Its versions in the incarnation that is being read, each with the reason to give if it is a deletion.
-    private readonly List<(SystemChange Change, string Reason)> _later = [];
 
     public string Table => restored.Table;
 
     public string Name => restored.Name;
 
-    /// <summary>The revision that created its row. A row with another one has only the same name.</summary>
-    public long Created => restored.Created;
+    /// <summary>Its version at the restore's target.</summary>
+    public AccessVersion Restored { get; } = new(restored.Created, restored.Value!);
 
     /// <summary>What is left of its row; null if it is revoked.</summary>
     public byte[]? Value { get; private set; } = restored.Value;
@@ -28,43 +23,59 @@ internal sealed class RestoredCredential(InheritedAccess restored)
 
     public string[] Reasons { get; private set; } = [];
 
+    /// <summary>Whether it has lost something that may never have been taken from it.</summary>
+    public bool IsUncertain { get; private set; }
+
     /// <summary>The version with which the incarnation that is being read began; null if it had none.</summary>
-    public AccessVersion? First { get; set; } = new(restored.Created, restored.Value);
+    public AccessVersion? First { get; set; }
 
     /// <summary>The record for <see cref="Lineage"/>.</summary>
     public InheritedAccess Inherited => Reasons is [] ? restored : restored with { Repeated = _repeated, Left = Value };
 
-    /// <summary>Collects a later version, in any order.</summary>
-    public void Add(SystemChange later, string? reason = null) => _later.Add((later, reason ?? Deleted));
-
     /// <summary>
-    /// Repeats each collected change that has taken something from the version before it. A grant or a creation is none,
+    /// Repeats each change that has taken something from the version before it. A grant or a creation is none,
     /// even if it leaves less than the restored version has.
     /// </summary>
-    public void RepeatReductions(string incarnation)
+    /// <param name="later">Its versions in one incarnation, in order.</param>
+    /// <param name="reflected">The revision up to which the restored version reflects the changes already.</param>
+    /// <param name="mayBeShared">The last revision that may be the restored incarnation's own too.</param>
+    /// <param name="where">The words before each reason.</param>
+    public void RepeatReductions(
+        IEnumerable<SystemChange> later,
+        string incarnation,
+        long reflected,
+        long mayBeShared,
+        string where
+    )
     {
         var before = First;
-        foreach (var (change, reason) in _later.OrderBy(one => one.Change.Revision))
+        foreach (var change in later)
         {
             if (
-                before is not null
+                change.Revision > reflected
+                && before is not null
                 && Value is not null
-                && Repeat(before, change, reason) is { Reasons.Count: > 0 } loss
+                && Repeat(before, change) is { Reasons.Count: > 0 } loss
             )
             {
+                // A row that both have had is gone for certain, whichever version the other one began with.
+                var isGone = change.Created != before.Created && before.Created <= reflected;
+                var isGuess =
+                    !isGone && (before.IsGuess || (First is { IsGuess: true } && change.Revision <= mayBeShared));
+                var reasons = isGuess
+                    ? [$"the backups can't tell whether {incarnation} has taken it away, or never had it as it is here"]
+                    : loss.Reasons.Select(reason => where + reason);
                 (Value, Format) = (loss.Value, loss.Format);
-                Reasons = [.. Value is null ? loss.Reasons : Reasons.Union(loss.Reasons)];
+                Reasons = [.. Value is null ? reasons : Reasons.Union(reasons)];
+                IsUncertain = isGuess || (IsUncertain && Value is not null);
                 _repeated[incarnation] = change.Revision;
             }
 
             before = change.Value is null ? null : new AccessVersion(change.Created, change.Value);
         }
-
-        _later.Clear();
-        First = new AccessVersion(restored.Created, restored.Value);
     }
 
-    private Reduction? Repeat(AccessVersion before, SystemChange change, string reason)
+    private Reduction? Repeat(AccessVersion before, SystemChange change)
     {
         if (change.Value is null || change.Created != before.Created)
         {
@@ -72,32 +83,31 @@ internal sealed class RestoredCredential(InheritedAccess restored)
             var isCleanUp =
                 Table == SystemTables.Tokens
                 && ReducedRights.HasExpiredAndIsReplaced(before.Value, UnixTime.FromMicroseconds(change.Time), Value!);
-            return isCleanUp ? null : Reduction.Removal(reason);
+            return isCleanUp ? null : Reduction.Removal("it was deleted");
         }
 
-        if (Intersect(before.Value, change.Value).Reasons.Count == 0)
-        {
-            return null;
-        }
-
-        var later = Table switch
-        {
-            SystemTables.Tokens => ReducedRights.WithOwnSecretIfUnchanged(Value!, before.Value, change.Value),
-            SystemTables.Issuers => ReducedIssuer.WithOwnDefinitionIfUnchanged(Value!, before.Value, change.Value),
-            _ => change.Value,
-        };
-        return Intersect(Value!, later);
+        // Replacing a secret that the restored token no longer has takes nothing from it.
+        var compared = Table == SystemTables.Tokens ? ReducedRights.WithSecretOf(Value!, before.Value) : before.Value;
+        return WhatIsLeft(compared, before.Value, change.Value).Reasons.Count == 0
+            ? null
+            : WhatIsLeft(Value!, before.Value, change.Value);
     }
 
-    private Reduction Intersect(byte[] own, byte[] later) =>
+    private Reduction WhatIsLeft(byte[] own, byte[] before, byte[] changed) =>
         Table switch
         {
-            SystemTables.Tokens => ReducedRights.OfToken(own, later),
-            SystemTables.Roles => ReducedRights.OfRole(own, later),
-            _ => ReducedIssuer.Of(own, later),
+            SystemTables.Tokens => ReducedRights.OfToken(own, before, changed),
+            SystemTables.Roles => ReducedRights.OfRole(own, changed),
+            _ => ReducedIssuer.Of(own, before, changed),
         };
 }
 
 /// <summary>A version of the row of a token, a role or an issuer.</summary>
 /// <param name="Created">The revision that created the row.</param>
-internal sealed record AccessVersion(long Created, byte[] Value);
+internal sealed record AccessVersion(long Created, byte[] Value)
+{
+    /// <summary>
+    /// Whether another incarnation is only assumed to have had it, because its fork is not known exactly.
+    /// </summary>
+    public bool IsGuess { get; init; }
+}

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Platform.Configuration;
@@ -205,7 +206,6 @@ public sealed partial class RestoredAccessTests
             var recovery = new Recovery([SurvivingFolder.Read(disk, new HashSet<long>())])
             {
                 Skips = new Dictionary<long, long?>(),
-                RaisesRevision = true,
             }
         )
         {
@@ -265,10 +265,12 @@ public sealed partial class RestoredAccessTests
     /// <summary>A restored or recovered cluster, and the header of its backups.</summary>
     private sealed class Copy : IDisposable
     {
+        public Copy(string rows, BackupHeader header) => (Rows, Header) = (RowStore.Open(rows), header);
+
         public Copy(string folder)
         {
             var identity = NodeIdentity.Read(File.ReadAllBytes(Path.Combine(folder, DataFolder.IdentityName)))!;
-            Rows = RowStore.Open(Path.Combine(folder, StorePointer.First.Folder));
+            Rows = RowStore.Open(Path.Combine(folder, StorePointer.Read(LocalDisk.Instance, folder)!.Folder));
             Header = BackupFiles.Header with
             {
                 ClusterId = identity.ClusterId,

@@ -156,7 +156,7 @@ public sealed partial class RestoredAccessTests : IDisposable
             Epoch = 2,
             CreatedAt = first.CreatedAt.AddHours(1),
         };
-        second.Do(new Operation.Delete(Tokens, Bytes("at-once")));
+        Write(second, Revoke("at-once"));
         await ArchiveAsync(second, ofSecond);
         second.Do(new Operation.Delete(Tokens, Bytes("later")));
         await ArchiveAsync(second, ofSecond, since: 2);

@@ -134,7 +134,9 @@ public sealed class OldArchiveTests : IAsyncLifetime
         var before = _bucket.Pages;
         var restore = await RestoreAsync();
         restore.Reaches(_node.Node.Store.Applied);
-        Assert.InRange(_bucket.Pages - before, 1, 3);
+
+        // The last request looks for backups that were put into the bucket by hand.
+        Assert.InRange(_bucket.Pages - before, 2, 4);
         Assert.Contains("clocks were set back", restore.Error, StringComparison.Ordinal);
 
         var other = Owner with { Epoch = Owner.Epoch + 1 };

@@ -93,6 +93,35 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
         bool IsTooOld(string key) => start?.Skips(key.AsSpan(key.LastIndexOf('/') + 1)) == true;
     }
 
+    /// <summary>Lists the objects directly under the archive's URL, where no node puts any.</summary>
+    public async Task<List<(string Address, long Bytes)>> ListLooseAsync(CancellationToken token)
+    {
+        List<(string, long)> found = [];
+        var request = new ListObjectsV2Request
+        {
+            BucketName = url.Bucket,
+            Prefix = url.KeyPrefix,
+            Delimiter = "/",
+        };
+        do
+        {
+            var page = await connection.SendAsync(
+                Location,
+                (client, stop) => client.ListObjectsV2Async(request, stop),
+                token
+            );
+            var objects = page.S3Objects ?? [];
+            var loose = objects.FindAll(each => each.Key.LastIndexOf('/') < url.KeyPrefix.Length);
+            found.AddRange(loose.Select(each => ($"{Location}/{each.Key[url.KeyPrefix.Length..]}", each.Size ?? 0)));
+
+            // A server that ignores the delimiter would send the whole archive.
+            request.ContinuationToken =
+                page.IsTruncated == true && loose.Count == objects.Count ? page.NextContinuationToken : null;
+        } while (request.ContinuationToken is not null);
+
+        return found;
+    }
+
     public async Task<long> WriteAsync(
         string address,
         long expectedBytes,
@@ -106,7 +135,9 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
         return upload.Length;
     }
 
-    public Stream OpenRead(ArchivedFile file) => new S3DownloadStream(connection, ObjectAt(file.Address), file.Bytes);
+    public Stream OpenRead(ArchivedFile file) => OpenRead(file.Address, file.Bytes);
+
+    public Stream OpenRead(string address, long bytes) => new S3DownloadStream(connection, ObjectAt(address), bytes);
 
     public Task DeleteAsync(ArchivedFile file, CancellationToken token) => DeleteObjectAsync(file.Address, token);
 
