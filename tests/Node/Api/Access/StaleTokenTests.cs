@@ -55,8 +55,10 @@ public sealed class StaleTokenTests : LimitedPair
     {
         var token = await MissChangeAsync(revokes);
         var next = Follower.Node.Consensus;
-        next.Lead();
         next.BeforeReadIndex = next.Reconnect;
+        // A real leader has every committed entry, so no write of a background task may take the change's place.
+        next.BeforeProposal = () => Task.Run(next.Reconnect);
+        next.Lead();
 
         // Changed rights ask for one retry, unless a background task of the new leader has caught up first.
         var first = (await Follower.SendAsync(_writes[write], token)).Status;
