@@ -155,6 +155,24 @@ public sealed class LostFileTests : ClusterTests
         await rows.RequireAsync(Only);
     }
 
+    [Fact, Essential]
+    public async Task Node_whose_leaderless_rows_do_not_open_exits_until_they_are_back()
+    {
+        var rows = await WriteAsync();
+        await Only.StopAsync();
+        var file = Path.Combine(Data, "leaderless", "rows", "CURRENT");
+        var intact = File.ReadAllBytes(file);
+        File.WriteAllBytes(file, intact[..^1]);
+
+        Only.Start();
+
+        Assert.Equal(ExitCode.Corrupt, await Only.EndAsync());
+        Assert.Contains(Path.Combine(Data, "leaderless"), Only.Log.LastWords(), StringComparison.Ordinal);
+        File.WriteAllBytes(file, intact);
+        Only.Start();
+        await rows.RequireAsync(Only);
+    }
+
     [Theory, Long, InlineData(1, 200), InlineData(2, 404)]
     public async Task Leaderless_table_after_a_skipped_entry_needs_its_revision(int revisions, int status)
     {

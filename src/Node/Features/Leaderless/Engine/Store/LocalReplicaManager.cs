@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Leaderless;
 
@@ -78,7 +79,16 @@ internal sealed partial class LocalReplicaManager(
         lock (_openingGate)
         {
             ObjectDisposedException.ThrowIf(_stopped, this);
-            return _replica ??= OpenAndPrepare();
+            try
+            {
+                return _replica ??= OpenAndPrepare();
+            }
+            catch (StorageException corrupt) when (corrupt.Fault == StorageFault.Corrupt)
+            {
+                // The only voter survives a corrupt row, to serve the others. A store that does not open has none.
+                _ = TaskFailures.Current.Report("opening the leaderless tables", OnFailure.EndNode, corrupt);
+                throw;
+            }
         }
     }
 
