@@ -75,7 +75,7 @@ internal static partial class ClusterJoin
         var urls = options.Join.Length > 1 ? options.Join.Remove(options.Http) : options.Join;
         if (urls is [var only])
         {
-            return await client.JoinAsync(only, options, stop);
+            return await JoinAtAsync(client, only, options, stop);
         }
 
         var lists = await ListAllAsync(client, urls, stop);
@@ -85,7 +85,7 @@ internal static partial class ClusterJoin
         }
 
         var url = lists is [var first, ..] ? first.Url : urls[round % urls.Length];
-        var reply = await client.JoinAsync(url, options, stop);
+        var reply = await JoinAtAsync(client, url, options, stop);
         if (reply is not MembersReply.Rejected rejected || (rejected.ByNode && lists.Count > 0))
         {
             return reply;
@@ -94,6 +94,34 @@ internal static partial class ClusterJoin
         // Another program or cluster may have the address of a former member.
         rejecting.Add(url);
         return rejecting.Count == urls.Length ? rejected : new MembersReply.Retryable(rejected.Reason);
+    }
+
+    /// <summary>Asks one node to add this one, unless its cluster has another name than <c>--cluster</c>.</summary>
+    private static async Task<MembersReply> JoinAtAsync(
+        MembersClient client,
+        Uri url,
+        NodeOptions options,
+        CancellationToken stop
+    )
+    {
+        // Compare first, because a cluster keeps a member that it has added.
+        if (
+            options.Specified.Cluster
+            && CheckName(await client.ListAsync(url, stop)) is not MembersReply.Done and var failed
+        )
+        {
+            return failed;
+        }
+
+        // A load balancer may send this request to another cluster than the first.
+        return CheckName(await client.JoinAsync(url, options, stop));
+
+        MembersReply CheckName(MembersReply reply) =>
+            options.Specified.Cluster
+            && reply is MembersReply.Done { Members.Cluster: var name }
+            && name != options.Cluster
+                ? new MembersReply.Rejected($"the cluster is '{name}', not '{options.Cluster}'", ByNode: true)
+                : reply;
     }
 
     /// <summary>Asks several nodes at once, and returns the responses of those that have a leader.</summary>
@@ -298,13 +326,6 @@ internal static partial class ClusterJoin
             // starts with. This node founds nothing, and its cluster may be older than its release, so it records none.
             MadeWith = null,
         };
-        if (options.Specified.Cluster && options.Cluster != members.Cluster)
-        {
-            return new StartFault(
-                ExitCode.JoinRejected,
-                $"{options.Node} can't join: the cluster is '{members.Cluster}', not '{options.Cluster}'"
-            );
-        }
 
         // Write the identity last. It makes the folder this node's, so the members must be stored by then.
         NodeStorage.Join(folder.Pinned.Path, members.ToConfiguration());

@@ -8,7 +8,7 @@ using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Host;
 
-/// <summary>Empty nodes with both <c>--members</c> and <c>--join</c> look for their cluster.</summary>
+/// <summary>Empty nodes with <c>--join</c> look for their cluster.</summary>
 public sealed class ClusterJoinTests
 {
     private readonly ImmutableArray<Member> _members = TestNode.Members(3);
@@ -69,6 +69,47 @@ public sealed class ClusterJoinTests
     [Fact]
     public async Task First_start_majority_waits_for_nobody() =>
         Assert.Null(await FindAsync(_members[2], new LogLines(), ("first-start", "majority")));
+
+    [Theory]
+    [InlineData("raft", 1, "no room")]
+    [InlineData("other", 1, "n2 can't join: the cluster is 'raft', not 'other'")]
+    [InlineData("other", 2, "n2 can't join: the cluster is 'raft', not 'other'")]
+    public async Task Node_asks_to_be_added_only_to_the_cluster_that_it_names(string name, int urls, string reason)
+    {
+        await using var leader = await TestNode.StartAsync(_members[0], [_members[0]]);
+        leader.Consensus.Lead();
+        var wasAsked = false;
+        leader.Consensus.AnswerToChange = change =>
+        {
+            wasAsked |= change is MemberChange.Add;
+            return new MembershipResponse.Rejected(MembershipRejection.WouldLoseQuorum, "no room");
+        };
+        using var directory = new TemporaryFolder();
+        Assert.Null(DataFolder.Open(directory.Path, out var opened));
+        using var folder = opened!;
+        var options = new NodeOptions
+        {
+            Node = _members[1].Id,
+            Data = directory.Path,
+            Http = _members[1].Url,
+            Peer = _members[1].Peer,
+            Members = [],
+            Cluster = name,
+            ClusterId = TestNode.ClusterId,
+            Join = [.. new[] { _members[0].Url, _members[2].Url }.Take(urls)],
+        };
+
+        var fault = await ClusterJoin.RunAsync(
+            options,
+            folder,
+            TimeProvider.System,
+            new LogLines(),
+            TestContext.Current.CancellationToken
+        );
+
+        Assert.Equal(name == "raft", wasAsked);
+        Assert.Contains(reason, fault!.Message, StringComparison.Ordinal);
+    }
 
     private Task<Uri?> FindAsync(Member self, LogLines log, params (string, string)[] specified) =>
         ClusterJoin.FindAsync(
