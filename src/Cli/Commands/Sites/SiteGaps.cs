@@ -242,18 +242,34 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             {
                 Detail = $"a webhook's secret and headers can't be read: create it at {target.Name} with them",
             },
-            _ => gap with { Create = () => CopyAsync(subscription) },
+            _ => gap with
+            {
+                Create = () => CopyAsync(subscription),
+                Detail = OwnerOfCopy(subscription) is { } owner
+                    ? $"only its owner {owner} and writers may take the copy's events"
+                    : null,
+            },
         };
     }
+
+    /// <summary>
+    /// The owner to name; null for an administrator, whose subscriptions admit every reader. An owner that is not among
+    /// the tokens, because it is revoked or a user of an issuer, still restricts the original.
+    /// </summary>
+    private string? OwnerOfCopy(SubscriptionStatus subscription) =>
+        subscription.Owner == TokenRotation.FileTokenName
+        || source.Tokens.Any(token => token.Info.Name == subscription.Owner && token.Info.Role == TokenRole.Admin)
+            ? null
+            : subscription.Owner;
 
     private async Task CopyAsync(SubscriptionStatus subscription)
     {
         // The copy begins with the next change, and must not get the administrator's rights in place of its owner's.
         var definition = DefinitionOf(subscription);
         _ = definition.Remove("from");
-        if (source.Tokens.Any(token => token.Info.Name == subscription.Owner && token.Info.Role != TokenRole.Admin))
+        if (OwnerOfCopy(subscription) is { } owner)
         {
-            definition["owner"] = subscription.Owner;
+            definition["owner"] = owner;
         }
 
         var copy = target.Client.Subscriptions[subscription.Name];

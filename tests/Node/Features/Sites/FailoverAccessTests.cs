@@ -12,6 +12,8 @@ namespace RaftCluster.Tests.Node.Features.Sites;
 /// <summary>Neither a switch of sites nor a standby lets a caller write whose access one site has ended.</summary>
 public sealed class FailoverAccessTests
 {
+    private const string Mail = "/v1/subscriptions/mail";
+
     private static readonly TestKey _leaked = new("leaked");
     private static readonly TestKey _key = new("key");
 
@@ -189,6 +191,51 @@ public sealed class FailoverAccessTests
                 Encoding.UTF8.GetBytes(json.Replace('\'', '"')),
                 SystemTables.ContentType
             );
+    }
+
+    [Theory]
+    [InlineData("revoked", "revoked", 403)]
+    [InlineData("user", "shop:eve", 403)]
+    [InlineData("administrator", "admin-token-file", 200)]
+    public async Task Copy_of_a_subscription_admits_no_further_worker(string creator, string owner, int status)
+    {
+        await using var sites = await GuardedSites.StartAsync();
+        var (eu, us) = (sites.Eu, sites.Us);
+        await DefineIssuerAsync(eu, "{'rules':[{'role':'read'}]}", _key);
+        var reader = $"Authorization: Bearer {await CreateTokenAsync(eu, "reader", """{"role":"read"}""")}";
+        var token = creator switch
+        {
+            "revoked" => await CreateTokenAsync(eu, "revoked", """{"role":"read"}"""),
+            "administrator" => await CreateTokenAsync(eu, "boss", """{"role":"admin"}"""),
+            _ => JwtOf("eve"),
+        };
+        await eu.WriteAsync("PUT", Mail, """{"table":"t"}""", $"Authorization: Bearer {token}");
+        await eu.SendAsync("DELETE", "/v1/tokens/revoked", null, Admin);
+
+        await RunAsync(us, $"site check eu --create {sites.AsAdmin}");
+
+        Assert.Equal(owner, (await us.GetAsync(Mail, Admin)).Json.GetProperty("owner").GetString());
+        Assert.Equal(status, (await eu.SendAsync("POST", $"{Mail}/take?wait=0s", null, reader)).Status);
+        Assert.Equal(status, (await us.SendAsync("POST", $"{Mail}/take?wait=0s", null, reader)).Status);
+    }
+
+    [Fact]
+    public async Task Subscription_whose_owner_cannot_be_named_is_not_copied()
+    {
+        await using var sites = await GuardedSites.StartAsync();
+        await DefineIssuerAsync(sites.Eu, "{'rules':[{'role':'read'}]}", _key);
+        await sites.Eu.WriteAsync("PUT", Mail, """{"table":"t"}""", $"Authorization: Bearer {JwtOf("auth0|7")}");
+
+        var report = await RunAsync(sites.Us, $"site check eu --create {sites.AsAdmin}", ExitCodes.ReplicasDiffer);
+
+        Assert.Contains("missing  subscription/mail: it can't be created", report, StringComparison.Ordinal);
+        Assert.Equal(404, (await sites.Us.GetAsync(Mail, Admin)).Status);
+    }
+
+    private static string JwtOf(string subject)
+    {
+        var expires = DateTimeOffset.UtcNow.AddHours(1).ToUnixTimeSeconds();
+        return _key.Sign($$"""{"iss":"shop","aud":"raft","sub":"{{subject}}","exp":{{expires}}}""");
     }
 
     private static Task DefineIssuerAsync(TestNode site, string change, params TestKey[] keys)
