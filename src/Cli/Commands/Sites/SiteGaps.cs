@@ -41,10 +41,13 @@ internal sealed record SiteGap(string State, string Name, string? Detail = null)
 
 /// <summary>
 /// Finds what the source site has and the target site lacks. Each <c>Of</c> method compares one object or kind of
-/// objects, and returns null for no gap. A gap's <c>Create</c> never replaces an existing definition.
+/// objects, and returns null for no gap. A gap's <c>Create</c> replaces no definition but its own unfinished copy.
 /// </summary>
 internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTimeOffset now, CancellationToken stop)
 {
+    /// <summary>The prefix of a copy that is yet to be paused. It selects no rows.</summary>
+    private const string UnfinishedPrefix = "$unfinished-copy-of-site-check/";
+
     /// <summary>These select a subscription's events. Its receiver and its timing may differ between regions.</summary>
     private static readonly string[] _selection = ["table", "prefix", "on", "where", "changed"];
 
@@ -212,7 +215,10 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         {
             ConcernsSharedRows = IsShared(subscription.Definition.Table),
         };
-        if (target.Subscriptions.FirstOrDefault(one => one.Name == subscription.Name) is { } there)
+        var there = target.Subscriptions.FirstOrDefault(one => one.Name == subscription.Name);
+        var isUnfinished =
+            subscription.State == SubscriptionState.Paused && there?.Definition.Prefix == UnfinishedPrefix;
+        if (there is not null && !isUnfinished)
         {
             var (ours, theirs) = (DefinitionOf(subscription), DefinitionOf(there));
             if (Array.Find(_selection, member => !JsonNode.DeepEquals(ours[member], theirs[member])) is { } other)
@@ -220,13 +226,21 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
                 return gap with { State = SiteGap.Differs, Detail = $"its setting '{other}' differs at {target.Name}" };
             }
 
-            return subscription.State == SubscriptionState.Active && there.State != SubscriptionState.Active
-                ? gap with
+            return (subscription.State, there.State) switch
+            {
+                (SubscriptionState.Active, not SubscriptionState.Active) => gap with
                 {
                     State = SiteGap.Differs,
                     Detail = $"it is paused or lost at {target.Name}",
-                }
-                : null;
+                },
+                // No event is lost, so this must not stop a failover.
+                (SubscriptionState.Paused, SubscriptionState.Active) => new(
+                    SiteGap.Note,
+                    gap.Name,
+                    $"it is paused at {source.Name}, but active at {target.Name}"
+                ),
+                _ => null,
+            };
         }
 
         return subscription.Definition switch
@@ -273,11 +287,16 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         }
 
         var copy = target.Client.Subscriptions[subscription.Name];
-        _ = await copy.DefineAsync(Encoding.UTF8.GetBytes(definition.ToJsonString()), stop);
         if (subscription.State == SubscriptionState.Paused)
         {
+            // A new subscription is always active, so the copy selects its rows only once it is paused.
+            var unfinished = definition.DeepClone();
+            unfinished["prefix"] = UnfinishedPrefix;
+            _ = await copy.DefineAsync(Encoding.UTF8.GetBytes(unfinished.ToJsonString()), stop);
             _ = await copy.PauseAsync(stop);
         }
+
+        _ = await copy.DefineAsync(Encoding.UTF8.GetBytes(definition.ToJsonString()), stop);
     }
 
     private static JsonObject DefinitionOf(SubscriptionStatus subscription) =>

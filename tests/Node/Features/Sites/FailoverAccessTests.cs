@@ -3,6 +3,7 @@ using RaftCluster.Cli;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.SignIn;
 using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.Node.Features.Sites.GuardedSites;
 using static RaftCluster.Tests.Node.Features.Sites.SiteFailoverTests;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
@@ -230,6 +231,44 @@ public sealed class FailoverAccessTests
 
         Assert.Contains("missing  subscription/mail: it can't be created", report, StringComparison.Ordinal);
         Assert.Equal(404, (await sites.Us.GetAsync(Mail, Admin)).Status);
+    }
+
+    [Fact]
+    public async Task Copy_that_cannot_be_paused_delivers_nothing_and_is_finished_later()
+    {
+        await using var sites = await GuardedSites.StartAsync();
+        var (eu, us) = (sites.Eu, sites.Us);
+        await eu.WriteAsync("PUT", Mail, """{"table":"kv","prefix":"a"}""", Admin);
+        await eu.SendAsync("POST", $"{Mail}/pause", null, Admin);
+        using var directory = new TemporaryFolder();
+        var file = Path.Combine(directory.Path, "token");
+        var token = await CreateTokenAsync(us, "ops", """{"role":"admin"}""");
+        await File.WriteAllTextAsync(file, token, TestContext.Current.CancellationToken);
+
+        // The command loses its token as soon as it has created the copy.
+        us.Consensus.AfterProposal = async () =>
+        {
+            if (us.RowsOf(SystemTables.Subscriptions).Count > 0)
+            {
+                us.Consensus.AfterProposal = null;
+                await us.WriteAsync("DELETE", "/v1/tokens/ops", null, Admin);
+            }
+        };
+        var asOps = $"--token-file {file} --their-token-file {sites.AdminFile}";
+        await RunAsync(us, $"site check eu --create {asOps}", ExitCodes.ReplicasDiffer);
+        await us.WriteAsync("PUT", "/v1/kv/a", "1", Admin);
+
+        var taken = await us.SendAsync("POST", $"{Mail}/take?wait=200ms", null, Admin);
+        Assert.Empty(taken.Json.GetProperty("events").EnumerateArray());
+        var report = await RunAsync(us, $"site check eu --create {sites.AsAdmin}");
+        Assert.Contains("created  subscription/mail", report, StringComparison.Ordinal);
+        var copy = (await us.GetAsync(Mail, Admin)).Json;
+        Assert.Equal("paused", copy.GetProperty("state").GetString());
+        Assert.Equal("a", copy.GetProperty("definition").GetProperty("prefix").GetString());
+
+        await us.SendAsync("POST", $"{Mail}/resume", null, Admin);
+        report = await RunAsync(us, $"site check eu {sites.AsAdmin}");
+        Assert.Contains("subscription/mail: it is paused at eu, but active at us", report, StringComparison.Ordinal);
     }
 
     private static string JwtOf(string subject)

@@ -22,7 +22,7 @@ internal sealed class GuardedSites : IAsyncDisposable
     /// <summary>The options with which <c>raftctl</c> is an administrator at both sites.</summary>
     public string AsAdmin => $"--token-file {AdminFile} --their-token-file {AdminFile}";
 
-    private string AdminFile => Path.Combine(_directory, "admin");
+    public string AdminFile => Path.Combine(_directory, "admin");
 
     /// <summary>Returns when <c>us</c> has forwarded the row <c>k</c>, which is <c>{"n":0}</c>.</summary>
     public static async Task<GuardedSites> StartAsync()
