@@ -1,6 +1,4 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
-using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Membership;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
@@ -9,18 +7,13 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Host;
 
 /// <summary>
-/// What a node asks other nodes before it opens its data. <c>NodeProcess</c> calls some of these:
-/// - <see cref="FindAsync"/>, for an empty folder and <c>--members</c>: does the cluster exist already?
-/// - <see cref="FindSuccessorAsync"/>, for a folder without data: was the cluster restored or recovered?
-/// - <see cref="RunAsync"/>, for an empty folder: asks a member to add this node, and stores the list of members.
-/// - <see cref="CheckAsync"/>, for a folder with data: does it belong to the cluster at that address?
-/// - <see cref="RejoinAsync"/>, for a read replica's folder with data: makes it a member again.
+/// Makes a node a member before it opens its data: a new node, or a read replica that starts again.
+/// <see cref="ClusterSearch"/> decides whether there is a cluster to join.
 /// </summary>
-internal static partial class ClusterJoin
+internal static class ClusterJoin
 {
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan _checkTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Joins, retrying indefinitely, and then claims the data folder: writes its identity there.</summary>
     /// <param name="folder">Its folder, which is not claimed yet.</param>
@@ -46,9 +39,8 @@ internal static partial class ClusterJoin
                     return StoreMembership(options, folder, members);
                 case MembersReply.Rejected rejected:
                     return FaultOf(rejected, options);
-                case MembersReply.Retryable retry when ReasonOf(retry) is var why && why != statusServer.Reason:
-                    await statusServer.SetReasonAsync(why);
-                    LogNotNow(log, options.Node, why);
+                case MembersReply.Retryable retry:
+                    await statusServer.ReportAsync(ReasonOf(retry), log);
                     break;
             }
 
@@ -78,7 +70,7 @@ internal static partial class ClusterJoin
             return await JoinAtAsync(client, only, options, stop);
         }
 
-        var lists = await ListAllAsync(client, urls, stop);
+        var lists = await client.ListAllAsync(urls, stop);
         if (lists.DistinctBy(list => list.Members.ClusterId).ToList() is [var one, var other, ..])
         {
             return new MembersReply.Rejected($"{one.Url} and {other.Url} belong to different clusters");
@@ -124,22 +116,6 @@ internal static partial class ClusterJoin
                 : reply;
     }
 
-    /// <summary>Asks several nodes at once, and returns the responses of those that have a leader.</summary>
-    private static async Task<List<(Uri Url, MembersBody Members)>> ListAllAsync(
-        MembersClient client,
-        IReadOnlyList<Uri> urls,
-        CancellationToken stop
-    )
-    {
-        var replies = await Task.WhenAll(urls.Select(url => AskAsync(client, url, stop, wait: "2s")));
-        return
-        [
-            .. urls.Zip(replies)
-                .Where(pair => pair.Second is MembersReply.Done)
-                .Select(pair => (pair.First, ((MembersReply.Done)pair.Second!).Members)),
-        ];
-    }
-
     /// <summary>
     /// Joins with the data that a read replica has, through <c>--join</c> or the voters that it last knew. If no
     /// leader responds, it starts on that data, unless it <paramref name="wasRemoved"/>.
@@ -162,13 +138,18 @@ internal static partial class ClusterJoin
         {
             for (var pause = _firstPause; ; pause = Backoff.Next(pause, _maxPause))
             {
-                var lists = await ListAllAsync(client, urls, stop);
+                var lists = await client.ListAllAsync(urls, stop);
                 var url = lists.Find(list => list.Members.ClusterId == folder.Identity.ClusterId).Url;
                 var atJoin = lists.FindAll(list => options.Join.Contains(list.Url));
-                var foreign = await CheckClusterAsync(options, folder, client, voters, atJoin, log);
-                if (foreign is not null || (url is null && !wasRemoved))
+                if (await ClusterCheck.CompareAsync(options, folder, client, voters, atJoin, log) is { } fault)
                 {
-                    return foreign;
+                    return fault;
+                }
+
+                if (url is null && !wasRemoved)
+                {
+                    // No leader responds, so the replica starts on the data that it has.
+                    return null;
                 }
 
                 var reply = url is null
@@ -181,9 +162,8 @@ internal static partial class ClusterJoin
                         return null;
                     case MembersReply.Rejected rejected:
                         return FaultOf(rejected, options);
-                    case MembersReply.Retryable { Reason: var why } when why != statusServer.Reason:
-                        await statusServer.SetReasonAsync(why);
-                        LogNotNow(log, options.Node, why);
+                    case MembersReply.Retryable retry:
+                        await statusServer.ReportAsync(retry.Reason, log);
                         break;
                 }
 
@@ -202,112 +182,6 @@ internal static partial class ClusterJoin
 
     private static StartFault FaultOf(MembersReply.Rejected rejected, NodeOptions options) =>
         new(ExitCode.JoinRejected, $"{options.Node} can't join: {rejected.Reason}");
-
-    /// <summary>
-    /// Checks whether the cluster already exists, before an initial member with an empty folder starts a new one. The
-    /// member may have been removed or lost its disk, or the cluster may have been restored under another id.
-    /// </summary>
-    /// <remarks>
-    /// A node that does not respond may be the one with the data. So "no cluster" is concluded only when enough nodes
-    /// have responded without showing one. All other members are always enough. Short of that:
-    /// - By default, the nodes at <c>--join</c> are enough. An address may never respond, as with a load balancer that
-    ///   has no ready node. If it is this node's own, no response is needed.
-    /// - With an explicit <c>--first-start majority</c>, no response is needed.
-    /// - With <c>--first-start all</c>, nothing less is enough.
-    /// </remarks>
-    /// <returns>The URL through which it can be joined; null if there is no cluster.</returns>
-    /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
-    public static async Task<Uri?> FindAsync(
-        NodeOptions options,
-        TimeProvider time,
-        ILogger log,
-        CancellationToken stop
-    )
-    {
-        using var client = new MembersClient(options.Security, known: static () => []);
-        // The other members wait for this node's response in the same way.
-        using var statusServer = new JoinStatusServer(options, time);
-        var needsNoResponse = options.SpecifiedValues.Any(option => option.Name == "first-start");
-        var others = options.Members.Where(member => member.Id != options.Node).ToList();
-        // The --join address may be this node or be down, so query the other members too.
-        var urls = options.Join.Union(others.Select(member => member.Url)).ToList();
-        while (true)
-        {
-            var replies = await Task.WhenAll(urls.Select(url => AskAsync(client, url, stop)));
-            if (Array.FindIndex(replies, reply => ShowsCluster(reply, options)) is >= 0 and var found)
-            {
-                return urls[found];
-            }
-
-            // A node without a cluster responds "retry later". ByNode excludes a response from a proxy, and none at
-            // all.
-            bool HasResponded(Uri url) => replies[urls.IndexOf(url)] is MembersReply.Retryable { ByNode: true };
-            var silent = others.Where(member => !HasResponded(member.Url));
-            var names = string.Join(", ", silent.Select(member => member.Id));
-            var mayIgnoreSilent =
-                options.FirstStart == FirstStart.Majority
-                && (needsNoResponse || options.Join.Remove(options.Http).All(HasResponded));
-            if (mayIgnoreSilent || names.Length == 0)
-            {
-                return null;
-            }
-
-            var why =
-                $"no cluster responds, and a new one needs a response from {names}, which may have the data. "
-                + "With --first-start majority it starts without them";
-            if (why != statusServer.Reason)
-            {
-                await statusServer.SetReasonAsync(why);
-                LogNotNow(log, options.Node, why);
-            }
-
-            await Task.Delay(_firstPause, time, stop);
-        }
-    }
-
-    /// <summary>Asks a node for the members. It waits only briefly for a leader.</summary>
-    private static async Task<MembersReply?> AskAsync(
-        MembersClient client,
-        Uri url,
-        CancellationToken stop,
-        string wait = "300ms"
-    )
-    {
-        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        expiry.CancelAfter(_checkTimeout);
-        try
-        {
-            return await client.ListAsync(url, expiry.Token, wait);
-        }
-        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
-        {
-            return null;
-        }
-    }
-
-    /// <summary>
-    /// Whether a reply shows that the cluster exists. A list of members does, and so does a rejection, unless it came
-    /// from a proxy. "Retry later" does if it comes from a node that was restored from a backup and has no leader yet:
-    /// its session token shows writes, and another cluster id than a new cluster would get.
-    /// </summary>
-    private static bool ShowsCluster(MembersReply? reply, NodeOptions options) =>
-        reply is MembersReply.Done or MembersReply.Rejected { ByNode: true }
-        || (
-            reply is MembersReply.Retryable { Session: { } session }
-            && SessionToken.TryParse(session, out var token)
-            && token.Revision > 0
-            && token.ClusterId != options.ClusterId
-        );
-
-    /// <inheritdoc cref="ConsensusOptions.IdentifyAtJoin"/>
-    public static IEnumerable<Task<Member?>> Identify(NodeOptions options, ClusterConfiguration known) =>
-        options
-            .Join.Remove(options.Http)
-            .Select(async url =>
-            {
-                using var client = new MembersClient(options.Security, () => known.Members.Select(one => one.Member));
-                return await client.IdentifyAsync(url, options.ClusterId, _checkTimeout);
-            });
 
     private static StartFault? StoreMembership(NodeOptions options, DataFolder folder, MembersBody members)
     {
@@ -331,7 +205,4 @@ internal static partial class ClusterJoin
         NodeStorage.Join(folder.Pinned.Path, members.ToConfiguration());
         return folder.Claim(identity, options.Specified);
     }
-
-    [LoggerMessage(11, LogLevel.Warning, "node {Node} could not join yet, and keeps trying: {Reason}")]
-    private static partial void LogNotNow(ILogger log, string node, string reason);
 }

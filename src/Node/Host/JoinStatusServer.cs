@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Host;
 /// A temporary HTTP server for a node that waits to join. It reports that the node is alive, so that no supervisor
 /// kills it. A read replica also tells Prometheus what it is. All other requests are rejected.
 /// </summary>
-internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) : IDisposable
+internal sealed partial class JoinStatusServer(NodeOptions options, TimeProvider time) : IDisposable
 {
     private ApiListener? _listener;
 
@@ -53,6 +53,16 @@ internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) :
         catch (Exception bindError) when (bindError is IOException or SocketException or ArgumentException)
         {
             // Keep waiting without the server.
+        }
+    }
+
+    /// <summary>Sets and logs the reason, if it has changed.</summary>
+    public async Task ReportAsync(string reason, ILogger log)
+    {
+        if (reason != Reason)
+        {
+            await SetReasonAsync(reason);
+            LogNotNow(log, options.Node, reason);
         }
     }
 
@@ -110,4 +120,7 @@ internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) :
             json.WriteBoolean("retryable", true);
             json.WriteEndObject();
         });
+
+    [LoggerMessage(11, LogLevel.Warning, "node {Node} could not join yet, and keeps trying: {Reason}")]
+    private static partial void LogNotNow(ILogger log, string node, string reason);
 }

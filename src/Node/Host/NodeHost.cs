@@ -135,7 +135,7 @@ internal sealed partial class NodeHost(
                         stop.Request();
                     },
                     ScrubInterval = options.ScrubInterval,
-                    IdentifyAtJoin = () => ClusterJoin.Identify(options, storage.Newest.Configuration),
+                    IdentifyAtJoin = () => ClusterCheck.Identify(options, storage.Newest.Configuration),
                 },
                 storage,
                 logging,

@@ -159,7 +159,7 @@ internal static partial class NodeProcess
         var watching = BackgroundTasks.RunAsync(
             "search for a recovered cluster",
             OnFailure.Restart,
-            token => ClusterJoin.WatchForSuccessorAsync(options, folder, host.StartAgain, time, token),
+            token => ClusterSearch.WatchForSuccessorAsync(options, folder, host.StartAgain, time, token),
             ended.Token
         );
         try
@@ -192,7 +192,7 @@ internal static partial class NodeProcess
             return forbidden;
         }
 
-        if (await ClusterJoin.FindSuccessorAsync(options, folder, CancellationToken.None) is { } successor)
+        if (await ClusterSearch.FindSuccessorAsync(options, folder, CancellationToken.None) is { } successor)
         {
             folder.Disclaim();
             options = options with { Join = [successor], Members = [] };
@@ -224,7 +224,7 @@ internal static partial class NodeProcess
         // With --join and no list of members, check that the folder belongs to the cluster at that address.
         var hasOnlyJoin = !options.Join.IsEmpty && options.Members.IsEmpty;
         return hasOnlyJoin
-            ? await ClusterJoin.CheckAsync(StartChecks.WithIdentity(options, folder.Identity), folder, log)
+            ? await ClusterCheck.CheckAsync(StartChecks.WithIdentity(options, folder.Identity), folder, log)
             : null;
     }
 
@@ -244,7 +244,7 @@ internal static partial class NodeProcess
         {
             var joinUrl = options.Members.IsEmpty
                 ? options.Join[0]
-                : await ClusterJoin.FindAsync(options, time, log, stop.Token);
+                : await ClusterSearch.FindAsync(options, time, log, stop.Token);
             if (joinUrl is null)
             {
                 return folder.Claim(NodeIdentity.Of(options), options.Specified);

@@ -112,7 +112,7 @@ public sealed class ClusterJoinTests
     }
 
     private Task<Uri?> FindAsync(Member self, LogLines log, params (string, string)[] specified) =>
-        ClusterJoin.FindAsync(
+        ClusterSearch.FindAsync(
             new NodeOptions
             {
                 Node = self.Id,

@@ -37,6 +37,8 @@ internal abstract record MembersReply
 /// <param name="known">The members that this node knows; none before it has joined.</param>
 internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Member>> known) : IDisposable
 {
+    public static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
+
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(20);
 
     private static readonly HttpRequestOptionsKey<int> _turn = new("turn");
@@ -72,6 +74,36 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
     /// <param name="wait">How long it may wait for a leader.</param>
     public Task<MembersReply> ListAsync(Uri url, CancellationToken token, string wait = "2s") =>
         SendAsync(HttpMethod.Get, url, $"/v1/members?wait={wait}", body: null, token);
+
+    /// <summary>Lists the members, and waits only briefly for a leader. Returns null after a timeout.</summary>
+    public async Task<MembersReply?> ProbeAsync(Uri url, CancellationToken stop, string wait = "300ms")
+    {
+        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        expiry.CancelAfter(ProbeTimeout);
+        try
+        {
+            return await ListAsync(url, expiry.Token, wait);
+        }
+        catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>Asks several nodes at once, and returns the responses of those that have a leader.</summary>
+    public async Task<List<(Uri Url, MembersBody Members)>> ListAllAsync(
+        IReadOnlyList<Uri> urls,
+        CancellationToken stop
+    )
+    {
+        var replies = await Task.WhenAll(urls.Select(url => ProbeAsync(url, stop, wait: "2s")));
+        return
+        [
+            .. urls.Zip(replies)
+                .Where(pair => pair.Second is MembersReply.Done)
+                .Select(pair => (pair.First, ((MembersReply.Done)pair.Second!).Members)),
+        ];
+    }
 
     /// <summary>Asks a node for its own entry among the members, which needs no leader.</summary>
     /// <returns>Null if no member of that cluster responds in time.</returns>
