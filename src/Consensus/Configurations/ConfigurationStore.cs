@@ -1,7 +1,5 @@
-using System.Buffers.Binary;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Configurations;
 
@@ -15,18 +13,9 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// For example, the file has the configurations at index 5 of term 1, and at index 9 of term 2. If a new leader
 /// replaces entry 9 with one of term 3, the terms no longer match, and the one at index 5 is in effect again.
 /// </remarks>
-internal sealed class ConfigurationStore
+internal sealed partial class ConfigurationStore
 {
     public const string FileName = "configuration";
-
-    private const int Version = 1;
-
-    // The file's layout: magic (8 bytes), version (4), count (4); for each configuration its index (8), term (8),
-    // length (4) and bytes; a checksum (8) of all that.
-    private const int VersionOffset = 8;
-    private const int CountOffset = 12;
-    private const int HeaderLength = 16;
-    private const int ChecksumLength = 8;
 
     private readonly IDisk _disk;
     private readonly string _path;
@@ -42,10 +31,12 @@ internal sealed class ConfigurationStore
     // The content of the file; null while there is none.
     private byte[]? _stored;
 
-    // Null until the file has been checked against it.
+    // The marker is a second file, with _known[0].Index and _checkedTerm, which reveals a missing or older copy of this
+    // one. Null until RequireCurrent has compared the two.
     private ConfigurationMarker? _marker;
 
-    // All known configurations up to this term are committed.
+    // The checked term: DropCancelled has compared the configurations up to this term with the log, so those that are
+    // left are committed.
     private long _checkedTerm;
 
     private ConfigurationStore(IDisk disk, string path, ConfigurationAt[] known, Action<int, string> stop)
@@ -55,8 +46,6 @@ internal sealed class ConfigurationStore
         _known = known;
         _stop = stop;
     }
-
-    private static ReadOnlySpan<byte> Magic => "RAFTCONF"u8;
 
     /// <summary>The newest one on the disk, whether or not the log has its entry; null when there is none.</summary>
     public ConfigurationAt? Last => _known.LastOrDefault();
@@ -73,13 +62,13 @@ internal sealed class ConfigurationStore
             return new ConfigurationStore(disk, path, [], stop);
         }
 
-        if (NewerFormat(bytes) is { } newer)
+        if (ConfigurationFile.NewerFormat(bytes) is { } newer)
         {
             throw new NewerFormatException(path, offset: 0, newer);
         }
 
         var known =
-            Decode(bytes)
+            ConfigurationFile.Decode(bytes)
             ?? throw new LogDamageException(
                 path,
                 offset: 0,
@@ -100,7 +89,7 @@ internal sealed class ConfigurationStore
     public static void Replace(IDisk disk, string data, ConfigurationAt only)
     {
         new ConfigurationMarker(disk, data).Write(index: 0, checkedTerm: 0);
-        SmallFile.Replace(disk, Path.Combine(data, FileName), Encode([only]));
+        SmallFile.Replace(disk, Path.Combine(data, FileName), ConfigurationFile.Encode([only]));
     }
 
     /// <summary>Checks that the file has every change of members that the marker and the log show.</summary>
@@ -245,60 +234,6 @@ internal sealed class ConfigurationStore
         }
     }
 
-    /// <summary>
-    /// Called when the log is lost. The configuration at the last applied entry becomes the first, which counts without
-    /// its entry. Otherwise the rows would run under earlier members, and under another history id.
-    /// </summary>
-    /// <exception cref="UncertainMembersException">Only the log could tell whether it was committed.</exception>
-    public void KeepApplied(long index, long term)
-    {
-        var applied = _known.LastOrDefault(one => one.Index <= index && one.Term <= term, _known[0]);
-
-        // Earlier releases keep cancelled configurations.
-        if (applied != _known[0] && applied.Term < term && applied.Term > _checkedTerm)
-        {
-            throw new UncertainMembersException(_path, applied.Index);
-        }
-
-        StoreCommitted(applied);
-    }
-
-    /// <summary>
-    /// Called before a corrupt node gives up its log, which may be unreadable. The newest configuration that is
-    /// certainly committed becomes the first. Otherwise the node would return to its initial members.
-    /// </summary>
-    /// <param name="applied">Entries that the node has applied.</param>
-    public void KeepCommitted((long Index, long Term)[] applied, ConfigurationMarker marker)
-    {
-        var checkedTerm = marker.Read().CheckedTerm;
-
-        // A leader proposes a change only when its previous one is committed.
-        var proofs = applied.Concat(_known.Select(next => (Index: next.Index - 1, next.Term)));
-        var committed = _known.LastOrDefault(one =>
-            one.Term <= checkedTerm || proofs.Any(proof => proof.Term == one.Term && proof.Index >= one.Index)
-        );
-        StoreCommitted(committed ?? _known[0]);
-    }
-
-    /// <summary>
-    /// Called for a rebuild that an operator has asked for, who may want the node to leave its history. The first
-    /// configuration gets the index 0, so that any leader's replaces it. The stored ones count only with their entries.
-    /// </summary>
-    public void Unbind(ConfigurationAt initial)
-    {
-        lock (_gate)
-        {
-            // The initial members would leave the first node of a grown cluster alone, and make voters of learners.
-            var kept = _known[0].Configuration;
-            var members = initial.Configuration.Members;
-            var isUsable = members.Length > 1 && members.All(one => kept.Find(one.Id) is not { IsVoter: false });
-            if (_known[0].Index > 0)
-            {
-                Write([isUsable ? initial : initial with { Configuration = new(kept.Members) }, .. _known]);
-            }
-        }
-    }
-
     /// <summary>Writes the file again if it is missing or differs from memory, and returns whether it did.</summary>
     public bool Restore()
     {
@@ -336,7 +271,7 @@ internal sealed class ConfigurationStore
     {
         try
         {
-            var bytes = Encode(known);
+            var bytes = ConfigurationFile.Encode(known);
             SmallFile.Replace(_disk, _path, bytes);
             _stored = bytes;
             _known = known;
@@ -346,97 +281,6 @@ internal sealed class ConfigurationStore
         {
             _stop(LogFaults.CodeOf(failed), failed.Message);
             throw;
-        }
-    }
-
-    private static byte[] Encode(ConfigurationAt[] known)
-    {
-        var payloads = known.Select(one => ConfigurationCodec.Encode(one.Configuration)).ToArray();
-
-        // Each configuration follows its index, its term and its length, which take 8 + 8 + 4 = 20 bytes.
-        var bytes = new byte[HeaderLength + payloads.Sum(payload => 8 + 8 + 4 + payload.Length) + ChecksumLength];
-        var writer = new SpanWriter(bytes);
-        writer.Bytes(Magic);
-        writer.U32(Version);
-        writer.U32((uint)known.Length);
-        foreach (var (one, payload) in known.Zip(payloads))
-        {
-            writer.I64(one.Index);
-            writer.I64(one.Term);
-            writer.LongBytes(payload);
-        }
-
-        SmallFile.WriteChecksum(bytes);
-        return bytes;
-    }
-
-    private static bool IsIntact(ReadOnlySpan<byte> bytes) =>
-        bytes.Length >= HeaderLength + ChecksumLength
-        && bytes[..VersionOffset].SequenceEqual(Magic)
-        && SmallFile.HasValidChecksum(bytes);
-
-    /// <summary>
-    /// Says what is in the file that only a newer version of the program writes, so that it is not reported as damage.
-    /// Null if there is nothing of that kind, or if the file is damaged.
-    /// </summary>
-    private static string? NewerFormat(ReadOnlySpan<byte> bytes)
-    {
-        if (!IsIntact(bytes))
-        {
-            return null;
-        }
-
-        if (BinaryPrimitives.ReadInt32LittleEndian(bytes[VersionOffset..]) is var version && version > Version)
-        {
-            return $"format version {version}";
-        }
-
-        // Stop at the first configuration of a newer format. The rest need not be read.
-        var reader = SpanReader.OfUntrusted(bytes[HeaderLength..^ChecksumLength]);
-        try
-        {
-            for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[CountOffset..]); left > 0; left--)
-            {
-                var index = reader.I64();
-                _ = reader.I64(); // The term.
-                if (ConfigurationCodec.NewerFormat(reader.LongSlice()) is { } newer)
-                {
-                    return $"a configuration of format {newer} at index {index}";
-                }
-            }
-        }
-        catch (InvalidDataException)
-        {
-            // The file is damaged, not newer.
-        }
-
-        return null;
-    }
-
-    /// <summary>Parses the file; null if it is damaged.</summary>
-    private static ConfigurationAt[]? Decode(ReadOnlySpan<byte> bytes)
-    {
-        if (!IsIntact(bytes) || BinaryPrimitives.ReadInt32LittleEndian(bytes[VersionOffset..]) != Version)
-        {
-            return null;
-        }
-
-        try
-        {
-            var reader = SpanReader.OfUntrusted(bytes[HeaderLength..^ChecksumLength]);
-            var known = new List<ConfigurationAt>();
-            for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[CountOffset..]); left > 0; left--)
-            {
-                var index = reader.I64();
-                var term = reader.I64();
-                known.Add(new ConfigurationAt(index, term, ConfigurationCodec.Decode(reader.LongSlice())));
-            }
-
-            return known.Count > 0 && reader.Remaining == 0 ? known.ToArray() : null;
-        }
-        catch (InvalidDataException)
-        {
-            return null;
         }
     }
 }
