@@ -3,9 +3,12 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Consensus.Feeding;
 
 /// <summary>What a leader knows of a follower or a read replica at one moment.</summary>
-/// <param name="Match">The end of its log; 0 if that is unknown, or before the start of the leader's.</param>
+/// <param name="Match">The end of its log; 0 unless it <see cref="HasUsableLog"/>.</param>
 internal sealed record FeedView(string Id, string? Zone, bool IsReplica, long Match)
 {
+    /// <summary>False if its log is empty, unknown, or ends before the leader's begins.</summary>
+    public bool HasUsableLog => Match > 0;
+
     public bool Responds { get; init; } = true;
 
     /// <summary>Whether replication to it advances, its disk is healthy, and it can connect to the leader.</summary>
@@ -21,6 +24,11 @@ internal sealed record FeedView(string Id, string? Zone, bool IsReplica, long Ma
 /// Decides who feeds each read replica during one term. It has no clock, tasks, locks or sockets. A feeder is always
 /// fed by the leader itself, so there are no cycles, and an entry makes at most two hops.
 /// </summary>
+/// <remarks>
+/// A replica with a zone is fed from that zone: by a follower, or by a replica that the leader feeds. One without a
+/// zone is fed by a follower near the leader. The leader feeds the rest. For example, the leader is in zone A, and the
+/// follower f in B. Then f feeds the replicas in B. Of r1 and r2 in C, the leader feeds r1, and r1 feeds r2.
+/// </remarks>
 /// <param name="timeout">How long a replica may be without progress before it loses its feeder.</param>
 internal sealed class FeederRules(string leader, TimeSpan timeout)
 {
@@ -58,7 +66,8 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
         }
     }
 
-    /// <param name="configuration">The index of the entry that lists them.</param>
+    /// <summary>Takes the members' current state, drops the feeders that have failed, and chooses new ones.</summary>
+    /// <param name="configuration">The index of the entry that lists the members.</param>
     public void Update(IReadOnlyList<FeedView> members, long configuration, TimeSpan now)
     {
         _members = members.ToDictionary(member => member.Id);
@@ -102,7 +111,7 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
         }
 
         // A replica that serves reads leaves a dead feeder at once. One that gets a snapshot would lose it.
-        if (!feeder.Responds && replica is { Responds: true, Match: > 0 })
+        if (!feeder.Responds && replica is { Responds: true, HasUsableLog: true })
         {
             assignment.Feeder = null;
             return;
@@ -136,21 +145,27 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
             return current;
         }
 
-        // Without a zone, a replica is taken to be near the leader. Of two replicas that feed, the busier one stays.
         var best = _members
             .Values.Where(other => other != replica && TopologyAllows(other, replica))
-            .Where(other => IsFit(other, replica) || (replica.Match == 0 && IsStarting(other, now)))
-            .Where(other => replica.Zone is not null || other.IsNear)
-            .Where(other => !other.IsReplica || LoadOf(other.Id) >= LoadOf(replica.Id))
-            .Where(other => assignment.Failures.GetValueOrDefault(other.Id).RetryAt <= now)
-            .MinBy(other => (other.Match == 0, other.IsReplica, LoadOf(other.Id)));
+            .Where(other => CanFeedSoon(other) && IsNear(other) && !IsLessBusyReplica(other) && !IsInBackoff(other))
+            .MinBy(other => (!other.HasUsableLog, other.IsReplica, LoadOf(other.Id)));
         if (current is null || current == leader)
         {
             return best?.Id ?? leader;
         }
 
-        var evensOut = best is { IsReplica: false } && replica.Match > 0 && LoadOf(best.Id) + 1 < LoadOf(current);
+        var evensOut = best is { IsReplica: false } && replica.HasUsableLog && LoadOf(best.Id) + 1 < LoadOf(current);
         return evensOut ? best!.Id : current;
+
+        bool CanFeedSoon(FeedView other) => IsFit(other, replica) || (!replica.HasUsableLog && IsStarting(other, now));
+
+        // Without a zone, a replica is taken to be near the leader.
+        bool IsNear(FeedView other) => replica.Zone is not null || other.IsNear;
+
+        // Of two replicas that feed, the busier one stays a feeder.
+        bool IsLessBusyReplica(FeedView other) => other.IsReplica && LoadOf(other.Id) < LoadOf(replica.Id);
+
+        bool IsInBackoff(FeedView other) => assignment.Failures.GetValueOrDefault(other.Id).RetryAt > now;
     }
 
     private bool TopologyAllows(FeedView feeder, FeedView replica) =>
@@ -164,12 +179,13 @@ internal sealed class FeederRules(string leader, TimeSpan timeout)
     // An empty replica counts as unhealthy until the leader has begun its snapshot. The others wait for that, or each
     // would get its own.
     private bool IsStarting(FeedView feeder, TimeSpan now) =>
-        feeder is { IsReplica: true, Responds: true, Match: 0 } && now - _replicas[feeder.Id].AdvancedAt <= timeout;
+        feeder is { IsReplica: true, Responds: true, HasUsableLog: false }
+        && now - _replicas[feeder.Id].AdvancedAt <= timeout;
 
     // Only a follower that could take its place counts: a zone behind a slow link lags whoever feeds it. A replica that
     // gets a snapshot would lose it by a change.
     private bool Lags(FeedView feeder, FeedView replica) =>
-        replica.Match > 0
+        replica.HasUsableLog
         && Array.Exists(_samples.Older, other => other.Match > feeder.Match && TopologyAllows(other, replica));
 
     private bool WaitsForFeederLog(Assignment assignment) =>

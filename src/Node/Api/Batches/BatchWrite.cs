@@ -196,7 +196,7 @@ internal static class BatchWrite
         var decisions = Array.ConvertAll(items, static _ => _undecided);
         var batch = new ForwardedItems(items, decisions, body);
         var result = await batch.RunAsync(request, deadline);
-        var open = batch.Open;
+        var open = batch.Undecided;
 
         // Once an item is decided, no error may stand for the whole batch.
         if (open.Length == items.Length || result is Result.AlreadyResponded)

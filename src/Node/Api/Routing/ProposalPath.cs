@@ -76,13 +76,13 @@ internal static class ProposalPath
             RequestContext request,
             Deadline deadline,
             int tries,
-            bool led
+            bool triedAsLeader
         ) =>
-            !led
+            !triedAsLeader
             && tries == 0
             && await Proposals.ExamineAsync(request, change, deadline) is { CapacityProblem: { } tooLarge }
                 ? new Result.Rejected(tooLarge)
-                : await Forwarding.TryWriteAsync(request, body: default, deadline, tries, led, this);
+                : await Forwarding.TryWriteAsync(request, body: default, deadline, tries, triedAsLeader, this);
 
         // The leader must examine a removal of many rows and a write under a quota, so it gets the request itself.
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) =>

@@ -29,6 +29,11 @@ internal abstract class RoutedWrite : ForwardedProposal
     protected abstract ValueTask<Result?> ProposeAsync(RequestContext request, Deadline deadline);
 
     /// <summary>Makes one attempt at the leader. Returns null to be tried again.</summary>
-    /// <param name="led">Whether this node has just tried it as the leader.</param>
-    protected abstract ValueTask<Result?> ForwardAsync(RequestContext request, Deadline deadline, int tries, bool led);
+    /// <param name="triedAsLeader">Whether this node has just tried it as the leader.</param>
+    protected abstract ValueTask<Result?> ForwardAsync(
+        RequestContext request,
+        Deadline deadline,
+        int tries,
+        bool triedAsLeader
+    );
 }

@@ -59,11 +59,11 @@ internal static class WritePath
             RequestContext request,
             Deadline deadline,
             int tries,
-            bool led
+            bool triedAsLeader
         )
         {
             _response = null;
-            var result = await Forwarding.TryWriteAsync(request, body, deadline, tries, led, this);
+            var result = await Forwarding.TryWriteAsync(request, body, deadline, tries, triedAsLeader, this);
             return _response is Result.Retry ? null : _response ?? result;
         }
 

@@ -6,11 +6,13 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
-/// Validates a merge patch (RFC 7396), so that the patched row fits its table whatever the row contains.
+/// Validates a merge patch (RFC 7396), so that the patched row fits its table whatever the row contains. It also binds
+/// a merge patch or a path patch (<see cref="PathPatchInput"/>) to its table: the operation gets all that it needs from
+/// the table's definition.
 /// </summary>
 internal static class PatchInput
 {
-    /// <summary>Reads a patch.</summary>
+    /// <summary>Reads a merge patch.</summary>
     /// <param name="json">The caller's patch, which is already known to be strict JSON.</param>
     /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
     public static ValidationError? Read(TableDefinition definition, JsonElement json, out byte[] patch)
@@ -51,17 +53,18 @@ internal static class PatchInput
             return error;
         }
 
-        // Two fields of a patch need a newer state version: Missing, and MaxItems, which limits the size of a shared
-        // table's merged rows. Set them only if the cluster has that version already. A merge patch must not raise
-        // it, because that would prevent a downgrade to 0.2.0.
-        List<byte> hides = [];
+        // Three fields need a newer state version: Missing (PatchedDefaults), Hides (ShownValues), and MaxItems
+        // (BoundedPatches), which limits the size of a shared table's merged rows. A merge patch sets them only if the
+        // cluster has that version already, because raising it would prevent a downgrade. A path patch itself needs a
+        // newer version than all three, so it always may.
+        List<byte> hiddenKinds = [];
         var writable = Writable.At(hasPaths ? EntryFormats.OfPathPatches : defaults.StateVersion);
         byte[] missing = [];
         if (writable.PatchedDefaults)
         {
             missing = hasPaths
-                ? PathPatchInput.MissingFor(definition, json, hides)
-                : MissingFor(definition, json, hides);
+                ? PathPatchInput.MissingFor(definition, json, hiddenKinds)
+                : MissingFor(definition, json, hiddenKinds);
         }
 
         var isBounded = writable.BoundedPatches && SharedLimits.IsBounded(definition);
@@ -74,7 +77,7 @@ internal static class PatchInput
             HasPaths = hasPaths,
             KeepNulls = !definition.IsFree,
             Missing = missing,
-            Hides = writable.ShownValues ? hides.ToArray() : default,
+            Hides = writable.ShownValues ? hiddenKinds.ToArray() : default,
             MaxItems = isBounded ? SharedLimits.MaxItems : 0,
         };
         return null;
@@ -86,8 +89,12 @@ internal static class PatchInput
     /// store. The patch <c>{"size":{"h":2}}</c> must give them <c>{"w":1,"h":2}</c>, so this returns
     /// <c>{"size":{"w":1}}</c>.
     /// </summary>
-    /// <param name="hides">Gets the kinds of values that each of those columns hides.</param>
-    private static byte[] MissingFor(TableDefinition definition, JsonElement json, List<byte> hides)
+    /// <param name="hiddenKinds">
+    /// Gets, for each of those columns, the kinds of stored values that reads hide (<see cref="Column.Hidden"/>). If a
+    /// dropped column <c>size</c> has left <c>"XL"</c> in a row, and the new one is for objects, reads show the
+    /// default. The patch must then merge into the default too.
+    /// </param>
+    private static byte[] MissingFor(TableDefinition definition, JsonElement json, List<byte> hiddenKinds)
     {
         ArrayBufferWriter<byte>? missing = null;
         foreach (var member in json.EnumerateObject())
@@ -103,7 +110,7 @@ internal static class PatchInput
                 missing.Write(JsonMarshal.GetRawUtf8PropertyName(member));
                 missing.Write("\":"u8);
                 missing.Write(earlier);
-                hides.Add((byte)definition.Find(member.Name)!.Hidden);
+                hiddenKinds.Add((byte)definition.Find(member.Name)!.Hidden);
             }
         }
 
