@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
-/// What tables without a leader need from consensus: which nodes store their replicas, and the links to those nodes.
+/// What leaderless tables need from consensus: which nodes store their replicas, and the links to those nodes.
 /// </summary>
 internal interface IReplicaNodes
 {
@@ -47,7 +47,7 @@ internal interface IReplicaLink
     /// </summary>
     TimeSpan PacingOf(PeerChannel channel) => TimeSpan.Zero;
 
-    /// <summary>Sends a request to the other node's replica of the tables without a leader.</summary>
+    /// <summary>Sends a request to the other node's replica of the leaderless tables.</summary>
     /// <param name="frame">The complete frame.</param>
     /// <param name="read">Parses the response's body. It must not keep a reference to the bytes.</param>
     /// <param name="limit">How long the other node may be silent.</param>
@@ -63,50 +63,11 @@ internal interface IReplicaLink
     );
 }
 
-/// <summary>What a node's replica does for the other replicas and for membership changes.</summary>
-internal interface IReplicaHandler
+/// <summary>A node's replica, which serves the other replicas' frames. Membership changes see only its base.</summary>
+internal interface IReplicaHandler : IReplicaMembership
 {
     /// <summary>Handles a frame of requests.</summary>
     /// <param name="body">Its body, which stays as it is.</param>
     /// <returns>The complete frame of the response.</returns>
     ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token);
-
-    /// <summary>Prepares the replicas for a member to gain or lose its vote, and waits briefly for that.</summary>
-    /// <param name="isAlive">
-    /// Whether the member counts as alive. Only then can it pass its rows on to the other replicas.
-    /// </param>
-    /// <returns>Why the change must wait; null when it may be made.</returns>
-    ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation);
-
-    /// <summary>Waits a moment for a learner that is alive to deliver its rows, before it is removed.</summary>
-    /// <returns>Why the removal must wait; null when it may be made.</returns>
-    ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation);
-
-    /// <summary>
-    /// Makes a member transfer its partitions of placed tables to other members, before it is removed.
-    /// </summary>
-    /// <inheritdoc cref="PrepareVoteChangeAsync"/>
-    ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation);
-
-    /// <summary>
-    /// Gives a leaving member its placement weight back. An unresponsive one stays marked until it responds, or the
-    /// next attempt could take it for dead, and lose its rows.
-    /// </summary>
-    /// <returns>Whether that was committed; null if the weight was not recorded.</returns>
-    Task<bool?> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation);
-
-    /// <summary>Whether a member has begun to hand its partitions over for its removal, under any leader.</summary>
-    bool IsLeaving(string node);
-
-    /// <summary>Names a table of which a dead member may have a row that no reachable one has; null for none.</summary>
-    string? TableThatNeeds(string node, IReadOnlyList<string> unreachable);
-
-    /// <summary>The zone that the placement settings give a member. It overrules the option of its node.</summary>
-    string? ZoneOf(string node) => null;
-
-    bool HasTables { get; }
 }
-
-/// <summary>Why a member can't be removed now.</summary>
-/// <param name="IsFinal">Whether a retry can't help.</param>
-internal sealed record RemovalWait(string Why, bool IsFinal);

@@ -54,7 +54,7 @@ internal sealed partial class MembershipChanges(
     /// <summary>
     /// The replicas of tables without a leader, which the voters store; null while this node serves none.
     /// </summary>
-    public IReplicaHandler? Replicas
+    public IReplicaMembership? Replicas
     {
         get => _replicas.Handler;
         set => _replicas.Handler = value;

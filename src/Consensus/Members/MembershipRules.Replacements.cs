@@ -102,7 +102,7 @@ internal sealed partial class MembershipRules
     private MemberChange Retire(MembershipView view, ConfiguredMember dead) =>
         TableThatNeeds(view, dead.Id) is null ? new MemberChange.Remove(dead.Id) { IsDead = true } : Demote(dead);
 
-    /// <inheritdoc cref="IReplicaHandler.TableThatNeeds"/>
+    /// <inheritdoc cref="IReplicaMembership.TableThatNeeds"/>
     public string? TableThatNeeds(MembershipView view, string id)
     {
 #if CHAOS

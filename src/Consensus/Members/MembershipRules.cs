@@ -39,7 +39,7 @@ internal sealed record MembershipView(
     public Func<string, int> StateVersionOf { get; init; } = static _ => 0;
 
     /// <inheritdoc cref="MembershipChanges.Replicas"/>
-    public IReplicaHandler? Replicas { get; init; }
+    public IReplicaMembership? Replicas { get; init; }
 
     public TimeSpan LedFor { get; init; } = TimeSpan.MaxValue;
 

@@ -35,7 +35,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     private readonly ConcurrentDictionary<string, long> _leaving = new(StringComparer.Ordinal);
 
     /// <summary>Prepares the replicas of tables without a leader; null while this node serves none.</summary>
-    public IReplicaHandler? Handler { get; set; }
+    public IReplicaMembership? Handler { get; set; }
 
     /// <summary>
     /// Whether a process listens at an address. The operating system accepts connections for a paused process too.
@@ -104,30 +104,29 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 
         // The request may have used up its own time.
         using var timeout = new CancellationTokenSource(_cancelTimeout, time);
-        bool? isRestored;
+        WeightRestoration restoration;
         try
         {
-            isRestored = await handler.CancelLeavingAsync(id, rules.Responds(view, id), timeout.Token);
+            restoration = await handler.CancelLeavingAsync(id, rules.Responds(view, id), timeout.Token);
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)
         {
-            isRestored = false;
+            restoration = WeightRestoration.Failed;
         }
 
-        var note = isRestored switch
+        var note = restoration switch
         {
-            true => $"The removal is cancelled, and {id} has its placement weight again",
-            false => $"The placement weight of {id} could not be restored yet, so retry",
-            null =>
-                $"The placement weight of {id} may still be 0: to keep it, run 'raftctl member set {id} --weight N'",
+            WeightRestoration.Committed => $"The removal is cancelled, and {id} has its placement weight again",
+            WeightRestoration.Failed => $"The placement weight of {id} could not be restored yet, so retry",
+            _ => $"The placement weight of {id} may still be 0: to keep it, run 'raftctl member set {id} --weight N'",
         };
-        var reason = isRestored is false ? MembershipRejection.ChangeInProgress : rejection.Reason;
+        var reason = restoration is WeightRestoration.Failed ? MembershipRejection.ChangeInProgress : rejection.Reason;
         return new MembershipResponse.Rejected(reason, $"{rejection.Detail}. {note}");
     }
 
     /// <summary>Words the rejection of a change, and records whether its member is now leaving.</summary>
     private MembershipResponse.Rejected Reject(
-        IReplicaHandler handler,
+        IReplicaMembership handler,
         MemberChange change,
         MembershipView view,
         RemovalWait obstacle,
@@ -183,14 +182,14 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 
     /// <summary>Has the replicas move the rows for a change, and returns why it must still wait, or null.</summary>
     private static async ValueTask<RemovalWait?> PrepareAsync(
-        IReplicaHandler handler,
+        IReplicaMembership handler,
         MemberChange change,
         bool changesVoters,
         bool isAlive,
         CancellationToken cancellation
     )
     {
-        // A member that is removed first transfers its partitions of placed tables.
+        // A member that is removed first transfers its partitions of sharded tables.
         if (
             change is MemberChange.Remove
             && await handler.PrepareLeavingAsync(change.Id, isAlive, cancellation) is { } obstacle
@@ -217,7 +216,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     /// Whether the member counts as dead, so that the change need not wait for its rows. One that has begun to hand its
     /// rows over, or whose process still listens, counts as dead only if the operator says so.
     /// </summary>
-    private async ValueTask<bool> IsDeadAsync(IReplicaHandler handler, MemberChange change, MembershipView view)
+    private async ValueTask<bool> IsDeadAsync(IReplicaMembership handler, MemberChange change, MembershipView view)
     {
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.DeadAtOnce))
@@ -252,7 +251,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     /// <summary>
     /// Whether the member has begun to hand its rows over, or has responded during a recent attempt to remove it.
     /// </summary>
-    private bool IsLeaving(IReplicaHandler handler, MemberChange change) =>
+    private bool IsLeaving(IReplicaMembership handler, MemberChange change) =>
         change is MemberChange.Remove
         && (
             handler.IsLeaving(change.Id)
@@ -276,7 +275,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         }
     }
 
-    private string DescribeSilence(IReplicaHandler handler, MemberChange change, MembershipView view)
+    private string DescribeSilence(IReplicaMembership handler, MemberChange change, MembershipView view)
     {
         var advice =
             $"If it is permanently lost, run 'raftctl member remove {change.Id} --dead', which abandons the rows that "

@@ -94,7 +94,7 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
     /// <returns>Null when the node closes the connection instead.</returns>
     public async Task<byte[]?> AnswerAsync(PeerChannel channel, byte[] body)
     {
-        if (Gate.Handler is not { } handler)
+        if (Gate.Handler is not IReplicaHandler handler)
         {
             return null;
         }

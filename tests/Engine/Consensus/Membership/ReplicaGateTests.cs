@@ -133,12 +133,12 @@ public sealed class ReplicaGateTests
     }
 
     [Theory]
-    [InlineData(true, "weight again", true)]
-    [InlineData(false, "retry", false)]
-    [InlineData(null, "member set n2 --weight", true)]
-    public async Task Rejection_is_final_unless_restoring_the_weight_fails(bool? restores, string note, bool isFinal)
+    [InlineData(WeightRestoration.Committed, "weight again", true)]
+    [InlineData(WeightRestoration.Failed, "retry", false)]
+    [InlineData(WeightRestoration.NotRecorded, "member set n2 --weight", true)]
+    public async Task Rejection_is_final_unless_restoring_the_weight_fails(object restores, string note, bool isFinal)
     {
-        (_rows.HasBegunToLeave, _rows.RestoresWeight) = (true, restores);
+        (_rows.HasBegunToLeave, _rows.RestoresWeight) = (true, (WeightRestoration)restores);
         var view = new MembershipView(_members, true, "n1", _ => new MemberHealth(_hour, 0));
 
         var rejection = await _gate.AbandonRemovalAsync("n2", new(MembershipRejection.WouldLoseQuorum, "no"), view);
@@ -190,7 +190,7 @@ public sealed class ReplicaGateTests
     {
         public bool HasBegunToLeave { get; set; }
 
-        public bool? RestoresWeight { get; set; } = true;
+        public WeightRestoration RestoresWeight { get; set; } = WeightRestoration.Committed;
 
         public bool HasTables => true;
 
@@ -198,7 +198,7 @@ public sealed class ReplicaGateTests
 
         public TaskCompletionSource Asked { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        public Task<bool?> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation)
+        public Task<WeightRestoration> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation)
         {
             HasBegunToLeave = !isAlive;
             return Task.FromResult(RestoresWeight);

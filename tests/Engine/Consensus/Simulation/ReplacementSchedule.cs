@@ -8,7 +8,7 @@ namespace RaftCluster.Tests.Consensus.Simulation;
 /// This class also plays the leaderless tables, which can delay the second half of a replacement.
 /// </summary>
 internal sealed class ReplacementSchedule(CoreCluster cluster, Schedule schedule, int voters, Random random)
-    : IReplicaHandler
+    : IReplicaMembership
 {
     public const int Kinds = 6;
 
@@ -66,13 +66,10 @@ internal sealed class ReplacementSchedule(CoreCluster cluster, Schedule schedule
     public ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
         default;
 
-    public Task<bool?> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
-        Task.FromResult<bool?>(null);
+    public Task<WeightRestoration> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
+        Task.FromResult(WeightRestoration.NotRecorded);
 
     public bool IsLeaving(string node) => false;
-
-    public ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
-        throw new NotSupportedException("these links carry no rows");
 
     private async Task TwoDieAsync()
     {

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Leaderless;
 
 namespace RaftCluster.Tests.Node.Features.Leaderless;
@@ -45,7 +46,7 @@ public sealed class LeavingTests
         await node.PrepareLeavingAsync("n4", isAlive: true, Token);
         Assert.Equal(0, node.Placement.Settings.Of("n4").Weight);
 
-        Assert.True(await node.CancelLeavingAsync("n4", isAlive: true, Token));
+        Assert.Equal(WeightRestoration.Committed, await node.CancelLeavingAsync("n4", isAlive: true, Token));
 
         Assert.Equal(70, node.Placement.Settings.Of("n4").Weight);
         Assert.False(node.IsLeaving("n4"));
@@ -63,7 +64,7 @@ public sealed class LeavingTests
         await node.Placement.PollMembersAsync(TimeSpan.MaxValue, Token);
         await node.Placement.PollMembersAsync(TimeSpan.MaxValue, Token);
 
-        Assert.True(await node.CancelLeavingAsync("n4", isAlive: false, Token));
+        Assert.Equal(WeightRestoration.Committed, await node.CancelLeavingAsync("n4", isAlive: false, Token));
 
         Assert.Equal((100, true), (node.Placement.Settings.Of("n4").Weight, node.IsLeaving("n4")));
         cluster[4].IsAway = false;
@@ -78,7 +79,10 @@ public sealed class LeavingTests
 
         await cluster[1].Node.PrepareLeavingAsync("n4", isAlive: true, Token);
 
-        Assert.Null(await cluster[1].Node.CancelLeavingAsync("n4", isAlive: true, Token));
+        Assert.Equal(
+            WeightRestoration.NotRecorded,
+            await cluster[1].Node.CancelLeavingAsync("n4", isAlive: true, Token)
+        );
     }
 
     [Fact]

@@ -240,7 +240,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     public ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
         _leaving.PrepareAsync(node, isAlive, cancellation);
 
-    public Task<bool?> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
+    public Task<WeightRestoration> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
         _leaving.CancelAsync(node, isAlive, cancellation);
 
     /// <summary>Whether a member has begun to transfer its partitions for its removal.</summary>

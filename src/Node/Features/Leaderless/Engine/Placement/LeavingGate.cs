@@ -37,7 +37,7 @@ internal sealed class LeavingGate(
     public bool IsLeaving(string node) =>
         services.Tables.Placed.Count > 0 && services.Layouts.Settings.Of(node).IsLeaving;
 
-    /// <inheritdoc cref="IReplicaHandler.TableThatNeeds"/>
+    /// <inheritdoc cref="IReplicaMembership.TableThatNeeds"/>
     public string? TableThatNeeds(string node, IReadOnlyList<string> unreachable)
     {
         var settings = diskMonitor.WithReports(services.Layouts.Settings);
@@ -80,12 +80,12 @@ internal sealed class LeavingGate(
         return await HandOffAsync(node, cancellation);
     }
 
-    /// <inheritdoc cref="IReplicaHandler.CancelLeavingAsync"/>
-    public async Task<bool?> CancelAsync(string node, bool isAlive, CancellationToken cancellation)
+    /// <inheritdoc cref="IReplicaMembership.CancelLeavingAsync"/>
+    public async Task<WeightRestoration> CancelAsync(string node, bool isAlive, CancellationToken cancellation)
     {
         if (services.Layouts.Settings.Of(node) is { IsLeaving: true, FormerWeight: null })
         {
-            return null;
+            return WeightRestoration.NotRecorded;
         }
 
         var proposal = await services.Layouts.Rows.ChangeSettingsAsync(
@@ -96,7 +96,9 @@ internal sealed class LeavingGate(
             cancellation
         );
         wakeMaintenance();
-        return proposal is null || PlacementRows.IsDone(proposal);
+        return proposal is null || PlacementRows.IsDone(proposal)
+            ? WeightRestoration.Committed
+            : WeightRestoration.Failed;
     }
 
     /// <summary>
