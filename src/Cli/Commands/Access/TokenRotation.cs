@@ -14,7 +14,7 @@ namespace RaftCluster.Cli;
 internal sealed class TokenRotation(Rotation rotation, string file)
 {
     /// <summary>The name that nodes give to every token of their file.</summary>
-    internal const string FileTokenName = "admin-token-file";
+    private const string FileTokenName = "admin-token-file";
 
     /// <summary>
     /// The comment on those lines of the file that the last step removes. It also identifies such lines from a run that

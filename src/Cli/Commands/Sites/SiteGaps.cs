@@ -267,14 +267,14 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
     }
 
     /// <summary>
-    /// The owner to name; null for an administrator, whose subscriptions admit every reader. An owner that is not among
-    /// the tokens, because it is revoked or a user of an issuer, still restricts the original.
+    /// The owner to name, which keeps other readers out of the copy; null for none. An exclusive owner counts even if
+    /// it is a revoked token or a user of an issuer.
     /// </summary>
     private string? OwnerOfCopy(SubscriptionStatus subscription) =>
-        subscription.Owner == TokenRotation.FileTokenName
-        || source.Tokens.Any(token => token.Info.Name == subscription.Owner && token.Info.Role == TokenRole.Admin)
-            ? null
-            : subscription.Owner;
+        subscription.Exclusive
+        || source.Tokens.Any(token => token.Info.Name == subscription.Owner && token.Info.Role != TokenRole.Admin)
+            ? subscription.Owner
+            : null;
 
     private async Task CopyAsync(SubscriptionStatus subscription)
     {

@@ -198,19 +198,26 @@ public sealed class FailoverAccessTests
     [InlineData("revoked", "revoked", 403)]
     [InlineData("user", "shop:eve", 403)]
     [InlineData("administrator", "admin-token-file", 200)]
-    public async Task Copy_of_a_subscription_admits_no_further_worker(string creator, string owner, int status)
+    [InlineData("named administrator", "boss", 403)]
+    [InlineData("writing user", "admin-token-file", 200)]
+    public async Task Copy_of_a_subscription_admits_the_same_workers(string creator, string owner, int status)
     {
         await using var sites = await GuardedSites.StartAsync();
         var (eu, us) = (sites.Eu, sites.Us);
-        await DefineIssuerAsync(eu, "{'rules':[{'role':'read'}]}", _key);
+        await DefineIssuerAsync(
+            eu,
+            $"{{'rules':[{{'role':'{(creator == "writing user" ? "write" : "read")}'}}]}}",
+            _key
+        );
         var reader = $"Authorization: Bearer {await CreateTokenAsync(eu, "reader", """{"role":"read"}""")}";
         var token = creator switch
         {
             "revoked" => await CreateTokenAsync(eu, "revoked", """{"role":"read"}"""),
-            "administrator" => await CreateTokenAsync(eu, "boss", """{"role":"admin"}"""),
+            "administrator" or "named administrator" => await CreateTokenAsync(eu, "boss", """{"role":"admin"}"""),
             _ => JwtOf("eve"),
         };
-        await eu.WriteAsync("PUT", Mail, """{"table":"t"}""", $"Authorization: Bearer {token}");
+        var definition = creator == "named administrator" ? """{"table":"t","owner":"boss"}""" : """{"table":"t"}""";
+        await eu.WriteAsync("PUT", Mail, definition, $"Authorization: Bearer {token}");
         await eu.SendAsync("DELETE", "/v1/tokens/revoked", null, Admin);
 
         await RunAsync(us, $"site check eu --create {sites.AsAdmin}");

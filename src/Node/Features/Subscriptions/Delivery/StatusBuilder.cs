@@ -31,6 +31,7 @@ internal static class StatusBuilder
             Revision = subscription.Revision,
             Definition = JsonElement.Parse(subscription.DefinitionJson),
             Owner = subscription.Owner.Token,
+            Exclusive = subscription.Owner is { IsExclusive: true, Token: not null } ? true : null,
             State = ledger.PauseReason is null ? SubscriptionState.Active : SubscriptionState.Paused,
             Reason = ledger.PauseReason ?? ledger.BlockReason,
             Next = next,

@@ -24,6 +24,9 @@ internal sealed record SubscriptionStatus
     [Described("The token that owns the subscription.")]
     public string? Owner { get; init; }
 
+    [Described("True if no read-only token but the owner may take the events; otherwise absent.")]
+    public bool? Exclusive { get; init; }
+
     public required SubscriptionState State { get; init; }
 
     [Described("Why the subscription is paused or lost, or is active but blocked by failing keys.")]
