@@ -11,6 +11,10 @@ public sealed class PlacementCommandTests
         "outcome":"not-applied","retryable":false}
         """;
 
+    private const string Unknown = """
+        {"title":"t","detail":"d","status":504,"code":"timeout","outcome":"unknown","retryable":false}
+        """;
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
@@ -52,10 +56,47 @@ public sealed class PlacementCommandTests
         Assert.Equal(!isRemoved, prompt.Error.Contains("n4 still holds partitions", StringComparison.Ordinal));
     }
 
-    private static string Placement(int moving, int held = 8) =>
+    [Theory]
+    [InlineData(true, ExitCodes.Rejected)]
+    [InlineData(false, ExitCodes.OutcomeUnknown)]
+    public async Task Unanswered_removal_is_not_applied_only_if_it_still_waits(bool stillWaits, int code)
+    {
+        await using var node = await FakeNode.StartAsync();
+        using var polls = new SemaphoreSlim(0);
+        var waits = true;
+        _ = node.On("GET", "/v1/cluster", 200, """{"id":"c","node":"n1","role":"leader","leader":null,"members":[]}""")
+            .On("GET", "/v1/tables", 200, """{"items":[{"name":"carts","leaderless":{"partitions":16}}]}""")
+            .Respond(
+                "GET",
+                Path,
+                asked =>
+                {
+                    var placement = Placement(moving: 0, held: 0, Volatile.Read(ref waits) ? "\"n3\"" : "");
+                    _ = polls.Release();
+                    return (200, placement, []);
+                }
+            )
+            .Respond(
+                "DELETE",
+                "/v1/members/n4",
+                _ =>
+                {
+                    // The second poll shows that the command has the result of the first.
+                    polls.Wait(CancellationToken.None);
+                    polls.Wait(CancellationToken.None);
+                    Volatile.Write(ref waits, stillWaits);
+                    return (504, Unknown, [("Content-Type", "application/problem+json")]);
+                }
+            );
+        var prompt = new Prompt { Endpoints = node.Url };
+
+        Assert.Equal(code, await prompt.RunAsync("member", "remove", "n4", "--timeout", "1m"));
+    }
+
+    private static string Placement(int moving, int held = 8, string waitsFor = "") =>
         $$"""
             {"table":"carts","n":3,"partitions":16,"settled":{{(moving == 0 ? "true" : "false")}},"moving":{{moving}},
-            "waiting":0,"degraded":0,"paused":false,"warnings":[],
+            "waiting":0,"degraded":0,"paused":false,"warnings":[],"waitsFor":[{{waitsFor}}],
             "members":[{"node":"n4","zone":"n4","weight":0,"partitions":{{held}},"incoming":0}]}
             """;
 }

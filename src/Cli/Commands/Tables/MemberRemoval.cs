@@ -40,9 +40,16 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         }
         catch (RaftClusterException failed)
             when (failed is OutcomeUnknownException or ClusterUnavailableException
-                && _progress is { WaitsFor: [_, ..] } blocked
+                && _progress is { WaitsFor: [_, ..] } polled
             )
         {
+            // The wait may have ended since that poll, and an attempt with an unknown outcome then removed the member.
+            var current = failed is OutcomeUnknownException ? await PollAsync() : polled;
+            if (current is not { WaitsFor: [_, ..] } blocked)
+            {
+                throw;
+            }
+
             // Polling worked, so the leader is reachable. The last attempt timed out because the removal waits for
             // these members, which is more useful to report than the timeout.
             throw new RaftClusterException(
@@ -104,7 +111,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             catch (RaftClusterException failed) when (!context.IsTimeoutSpecified && MayBeUnderWay(failed))
             {
                 // Start over unless the moves are stuck.
-                await PollAsync();
+                _ = await PollAsync();
                 if (_progress is not { } now || now.IsStuckSince(before))
                 {
                     throw;
@@ -120,7 +127,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     private static bool MayBeUnderWay(RaftClusterException failed) =>
         failed is OutcomeUnknownException or ClusterUnavailableException or { Code: "change-in-progress" };
 
-    private async Task PollAsync()
+    private async Task<RemovalProgress?> PollAsync()
     {
         try
         {
@@ -132,7 +139,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             );
             // The leader starts a removal by setting the weight of the member to 0, which moves its partitions away.
             var leaving = Array.FindAll(placed, table => Find(table, id) is { Weight: 0 });
-            _progress =
+            return _progress =
                 leaving.Length == 0
                     ? null
                     : new RemovalProgress(
@@ -145,7 +152,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         catch (RaftClusterException)
         {
             // The removal's own response says what is wrong.
-            _progress = null;
+            return _progress = null;
         }
     }
 
