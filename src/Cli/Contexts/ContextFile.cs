@@ -47,9 +47,11 @@ internal static class ContextFile
             : File.ResolveLinkTarget(path, returnFinalTarget: true)!.FullName;
         PrivateFolder.Create(Path.GetDirectoryName(target)!);
         using var held = await LockAsync(target + ".lock", context);
-        var before = Read(path);
-        var after = change(before);
-        if (after == before)
+        // Relative paths are written back as they are, so that the directory can still be moved.
+        var stored = ReadAsStored(path);
+        var before = Resolve(stored, path);
+        var after = change(stored);
+        if (after == stored)
         {
             return before;
         }
@@ -111,12 +113,23 @@ internal static class ContextFile
             terminal.Variable(name) is { } path && Path.IsPathFullyQualified(path) ? path : null;
     }
 
-    private static SavedContexts Read(string path)
+    private static SavedContexts Read(string path) => Resolve(ReadAsStored(path), path);
+
+    private static SavedContexts Resolve(SavedContexts saved, string path) =>
+        saved with
+        {
+            Contexts = [.. saved.Contexts.Select(context => context.RootedAt(Path.GetDirectoryName(path)!))],
+        };
+
+    private static SavedContexts ReadAsStored(string path)
     {
         try
         {
             var text = TextFile.Read(path);
-            return string.IsNullOrWhiteSpace(text) ? _empty : Parse(text, Path.GetDirectoryName(path)!);
+            var saved = string.IsNullOrWhiteSpace(text) ? _empty : Parse(text);
+            // An invalid path makes the file invalid.
+            _ = Resolve(saved, path);
+            return saved;
         }
         catch (Exception missing) when (missing is FileNotFoundException or DirectoryNotFoundException)
         {
@@ -143,7 +156,7 @@ internal static class ContextFile
             _ => error.Message,
         };
 
-    private static SavedContexts Parse(string text, string directory)
+    private static SavedContexts Parse(string text)
     {
         // The version comes first, because a newer format may have fields that are errors here.
         var root = JsonElement.Parse(
@@ -183,7 +196,6 @@ internal static class ContextFile
 
         return saved with
         {
-            Contexts = [.. saved.Contexts.Select(context => context.RootedAt(directory))],
             Current = string.IsNullOrEmpty(saved.Current) ? null : saved.Current,
         };
     }

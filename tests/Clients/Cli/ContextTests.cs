@@ -213,6 +213,19 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Equal([SavedToken], TokensAt(_other));
     }
 
+    [Fact]
+    public async Task Update_keeps_relative_paths_and_reports_them_resolved()
+    {
+        var text = """{"version":1,"contexts":[{"name":"a","endpoints":["b"],"tokenFile":"../../token"}]}""";
+        await File.WriteAllTextAsync(ContextsPath, text, Cancellation);
+
+        var prompt = await RunAsync(ExitCodes.Ok, "context", "use", "a", "--json");
+
+        var stored = JsonElement.Parse(await File.ReadAllTextAsync(ContextsPath, Cancellation));
+        Assert.Equal("../../token", stored.GetProperty("contexts")[0].GetProperty("tokenFile").GetString());
+        Assert.Equal(TokenPath, JsonElement.Parse(prompt.Out).GetProperty("tokenFile").GetString());
+    }
+
     [Theory]
     [InlineData("""{"version":1,"cont""", "line 1 is not valid JSON")]
     [InlineData("[]", "no \"version\"")]
