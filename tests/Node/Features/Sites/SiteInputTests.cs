@@ -1,6 +1,9 @@
 using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Sites;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
@@ -38,6 +41,35 @@ public sealed class SiteInputTests
                 (await node.SendAsync("PUT", $"/v1/sites/s{site}", UrlsOf(node))).Status
             );
         }
+    }
+
+    [Theory]
+    [InlineData("eu")]
+    [InlineData("us")]
+    public async Task Site_write_keeps_a_rollback_that_is_found_meanwhile(string name)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("PUT", "/v1/sites/eu", """{"own":true}""");
+        node.Consensus.BeforeProposal = async () =>
+        {
+            node.Consensus.BeforeProposal = null;
+            using var before = node.Store.Read();
+            var stranded = OwnSite.Read(before)! with { Id = SiteIds.New("eu"), HasStrandedWrites = true };
+            var suspended = new SiteRow([], Position: 0, Copied: []) { Name = "us", IsSuspended = true };
+            var rollback = EntryCodec.EncodeTransaction(Transaction.Of(stranded.ToPut(), suspended.ToPut()));
+            _ = await node.Consensus.ProposeAsync(rollback, Durability.Quorum, CancellationToken.None);
+        };
+
+        var response = await node.SendAsync(
+            "PUT",
+            $"/v1/sites/{name}",
+            name == "eu" ? """{"own":true}""" : UrlsOf(node)
+        );
+
+        using var rows = node.Store.Read();
+        Assert.True(OwnSite.Read(rows)!.HasStrandedWrites);
+        Assert.True(SiteRow.Read(rows, "us")!.IsSuspended);
+        Assert.Equal("conflict", response.Code);
     }
 
     [Fact, Long]

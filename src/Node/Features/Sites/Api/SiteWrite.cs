@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.StateMachine;
@@ -33,6 +34,13 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
 
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
+        if (outcome is Outcome.Transacted { Succeeded: false })
+        {
+            return new Result.Rejected(
+                Conflict("this site has just found that it was rolled back: see 'raftctl site list'")
+            );
+        }
+
         if (outcome is not Outcome.Transacted { Results: [OperationResult.Written written, ..] } done)
         {
             throw Expect.Unhandled(outcome);
@@ -74,7 +82,12 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         var resumed = others
             .Where(static other => other.IsSuspended || (other.GapTime ?? other.OverruledTime) is not null)
             .Select(static other => (other with { IsSuspended = false, GapTime = null, OverruledTime = null }).ToPut());
-        return Propose(Transaction.Of([put, .. resumed]));
+
+        // A rollback that is found meanwhile gives this site a new id, and the operator has not confirmed that one.
+        var write = Transaction.Of([put, .. resumed]);
+        return Propose(
+            localSite?.Name == name ? IfOwn("id", Comparison.Equal, $"\"{SiteIds.Text(localSite.Id)}\"", write) : write
+        );
     }
 
     private Plan RegisterRemoteSite(OwnSite? localSite, SiteRow? existingSite, int remoteSiteCount)
@@ -93,12 +106,32 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             Urls = urls,
             IsSuspended = localSite?.HasStrandedWrites == true,
         };
-        return Propose(Transaction.Of(site.ToPut()));
+
+        // The put must not lift a suspension that is stored meanwhile.
+        var write = Transaction.Of(site.ToPut());
+        return Propose(site.IsSuspended ? write : IfOwn("hasStrandedWrites", Comparison.NotEqual, "true", write));
     }
+
+    /// <summary>Adds a condition on one field of <see cref="OwnSite"/>, whose others may change at any time.</summary>
+    private static Transaction IfOwn(string field, Comparison comparison, string json, Transaction write) =>
+        write with
+        {
+            If =
+            [
+                Condition.OnColumn(
+                    SystemTables.Sites,
+                    OwnSite.Key.ToArray(),
+                    field,
+                    comparison,
+                    Encoding.UTF8.GetBytes(json)
+                ),
+            ],
+        };
 
     private static Plan Propose(Transaction transaction) =>
         Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedTables, transaction));
 
-    private static Plan Reject(string why) =>
-        Plan.Reject(new Problem(ProblemCode.Conflict, $"{why}; nothing was done"));
+    private static Plan Reject(string why) => Plan.Reject(Conflict(why));
+
+    private static Problem Conflict(string why) => new(ProblemCode.Conflict, $"{why}; nothing was done");
 }
