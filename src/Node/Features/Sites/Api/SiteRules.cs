@@ -92,7 +92,7 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
     )
     {
         var before = existing?.Definition;
-        definition = specified.HasRule ? definition : SharingChange.ResumeRule(rows, before, definition);
+        definition = specified.HasRule ? definition : EndedSharing.ResumeRule(rows, before, definition);
         if (SharingChange.ValidateAndApply(rows, existing, isForced, specified.IsEnsure, ref definition) is { } error)
         {
             return error;
@@ -120,12 +120,12 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
 
         if (Writable.At(node.Consensus.StateVersion).Handovers)
         {
-            definition = SharingChange.RecordChange(rows, before, definition);
+            definition = SharingEditions.MarkFailover(rows, before, definition);
         }
 
-        definition = SharingChange.RecordEnd(
+        definition = EndedSharing.RecordEnd(
             before,
-            SharingChange.RetainMergeRules(rows, before, definition),
+            EndedSharing.RetainMergeRules(rows, before, definition),
             UnixTime.ToMicroseconds(node.Time.GetUtcNow()),
             isImplied: !specified.HasSites,
             forcedAt: isForced ? rows.Position.Revision : null

@@ -5,14 +5,18 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// Keeps a marked retry from counting twice in a table that has sums and no homes. Any site of the table may have
-/// applied the first attempt, and sums add both attempts up. So a retry whose outcome is not here waits for all that
-/// those sites have written. If it can't get that, its outcome is unknown.
+/// Keeps a retry from counting twice in a table that has sums and no homes. Any site of the table may have applied the
+/// first attempt, and sums add both attempts up. So a retry whose outcome is not here waits for all that those sites
+/// have written. If it can't get that, its outcome is unknown.
 /// </summary>
+/// <remarks>
+/// Only a marked retry waits: one that the client sends with <c>Idempotency-Repeat: true</c>. A site's writes arrive
+/// with receipts, the records of their idempotency keys, by which this site then recognizes the retry.
+/// </remarks>
 internal sealed class SumRetry(RequestContext request, List<(SiteRow Site, string Table)> writers)
 {
-    /// <summary>A quick test that spares first attempts the rest.</summary>
-    public static bool MayBe(RequestContext request) =>
+    /// <summary>Whether this is a marked retry at a site. It spares other writes the cost of <c>Find</c>.</summary>
+    public static bool IsCandidate(RequestContext request) =>
         SiteAttempts.IsRetry(request)
         && !request.Options.IsForwarded
         && request.Node.Sites.Sessions.Self is not null
@@ -54,15 +58,22 @@ internal sealed class SumRetry(RequestContext request, List<(SiteRow Site, strin
     }
 
     /// <summary>Waits for the other sites' writes, for at most half of the request's timeout.</summary>
+    /// <param name="keys">The write's idempotency keys; null if it has none, and so nothing to wait for.</param>
     /// <returns>The error; null if the retry may go on.</returns>
     public async Task<Problem?> WaitAsync(HomeIdempotencyKeys? keys, Func<HomeRoute, IHomeChannel> channelTo)
     {
         var (node, options) = (request.Node, request.Options);
-        var (seen, timeout, startedAt) = (options.OtherSites, options.Wait, node.Time.GetTimestamp());
+        var (clientSession, timeout, startedAt) = (options.OtherSites, options.Wait, node.Time.GetTimestamp());
         using var deadline = Deadline.Start(timeout / 2, node.Time);
         string? missing = null;
-        foreach (var (site, table) in writers.TakeWhile(_ => missing is null && IsInDoubt()))
+        foreach (var (site, table) in writers)
         {
+            if (missing is not null || !IsInDoubt())
+            {
+                break;
+            }
+
+            // The query adds the site's position to the session in options.OtherSites, which WaitAsync then waits for.
             var reply = await MovedRetry.QueryPositionAsync(
                 request,
                 site,
@@ -75,7 +86,8 @@ internal sealed class SumRetry(RequestContext request, List<(SiteRow Site, strin
             missing = hasArrived ? null : site.Name;
         }
 
-        (options.OtherSites, options.Wait) = (seen, timeout - Waited());
+        // The write continues with the client's own session, and with the time that is left.
+        (options.OtherSites, options.Wait) = (clientSession, timeout - Waited());
         return !request.IsStillAuthorized ? Authenticator.NoLongerAuthorized
             : missing is not null && IsInDoubt() ? Rejections.InDoubt(missing)
             : null;

@@ -205,7 +205,7 @@ internal sealed class Departures(LocalSite local)
     private TableDefinition WithMergeRulesRetained(Table table, TableDefinition newDefinition)
     {
         using var rows = local.Store.Read();
-        return SharingChange.RetainMergeRules(rows, table.Definition, newDefinition);
+        return EndedSharing.RetainMergeRules(rows, table.Definition, newDefinition);
     }
 
     /// <summary>Whether all third sites of the table have stopped advertising it too; true if it has none.</summary>

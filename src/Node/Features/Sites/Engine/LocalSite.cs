@@ -122,7 +122,7 @@ internal sealed partial record LocalSite(
         var put = new Operation.Put(
             SystemTables.Tables,
             Encoding.UTF8.GetBytes(table),
-            DefinitionWriter.Stored(SharingChange.RecordEnd(known?.Definition, definition, Now, isEndImplied)),
+            DefinitionWriter.Stored(EndedSharing.RecordEnd(known?.Definition, definition, Now, isEndImplied)),
             SystemTables.ContentType
         );
 

@@ -71,7 +71,7 @@ internal sealed partial class RivalDefinitions(LocalSite local, ILogger log)
 
         var forced = local.ReadFailovers().Among(current).Where(static one => one.IsForced).ToList();
         var mayBeLost =
-            SharingChange.Overrules(next, current)
+            SharingEditions.Overrules(next, current)
             || (
                 current.Sharing.OwnChange is not null
                 && forced.Exists(one => !HasReceived(one.To == self ? site.Name : one.To, table))

@@ -1,8 +1,6 @@
-using System.Text;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -18,111 +16,17 @@ namespace RaftCluster.Node.Features.Sites;
 /// exception is a request with a revision in If-Match for which <see cref="OnlyLacksSharing"/> holds. That one ends the
 /// sharing, and such an end is called implied.</item>
 /// <item><see cref="ValidateAndApply"/> decides whether the sharing ends, starts, or continues.</item>
-/// <item><see cref="RetainMergeRules"/> and <see cref="RecordEnd"/> complete a definition whose sharing has ended.
-/// Links also call these two when another site leaves.</item>
+/// <item><see cref="EndedSharing"/> completes a definition whose sharing has ended.</item>
 /// </list>
 /// </remarks>
 internal static class SharingChange
 {
-    /// <summary>
-    /// After a forced failover, an edition is this much higher. It then wins over the editions that the lost owner has
-    /// not sent, where equal ones would stop the table.
-    /// </summary>
-    private const int StepPastLostOwner = 1000;
-
-    /// <summary>
-    /// Whether a later definition was made after a forced failover, without the last changes of an earlier one. Its
-    /// lead then falls short of a multiple of <see cref="StepPastLostOwner"/>, by one for each change that it lacks.
-    /// </summary>
-    public static bool Overrules(TableDefinition later, TableDefinition earlier) =>
-        (later.Sharing.Edition - earlier.Sharing.Edition) % StepPastLostOwner > StepPastLostOwner / 2;
-
-    /// <summary>Notes in a changed definition whether this site takes part in a failover now.</summary>
-    public static TableDefinition RecordChange(IRowReader rows, TableDefinition? before, TableDefinition after)
-    {
-        if (
-            after.Sites.IsEmpty
-            || before is not { Sites.IsEmpty: false }
-            || after.Sharing.Edition == before.Sharing.Edition
-        )
-        {
-            return after;
-        }
-
-        var self = OwnSite.Read(rows)!;
-        var failover = KnownFailovers
-            .Read(rows)
-            .Among(after)
-            .FirstOrDefault(one => one.PartnerOf(self.Name) is not null);
-        var change = failover is null ? null : new FailoverChange(failover.Turn, self.Id);
-        return after with { Sharing = after.Sharing with { OwnChange = change } };
-    }
-
     /// <summary>Whether a definition is the stored one, apart from lacking its sites and perhaps its rules.</summary>
     /// <param name="before">The current definition, which is shared.</param>
     /// <param name="requested">A definition without <c>sites</c>.</param>
     public static bool OnlyLacksSharing(TableDefinition before, TableDefinition requested) =>
         SitesDefinition.IsSameShape(requested, SitesDefinition.Unshared(before))
         || SitesDefinition.IsSameShape(requested, before);
-
-    /// <summary>
-    /// Notes in a definition when its sharing ended, and carries that note over until the table is shared again. The
-    /// note serves only operators: an implied end may be an accident, so they are warned of it for a day.
-    /// </summary>
-    /// <param name="before">The current definition; null for a new table.</param>
-    /// <param name="now">The time, in microseconds since 1970.</param>
-    /// <param name="isImplied">Whether a request omits <c>sites</c>. One that states them confirms the end.</param>
-    /// <param name="forcedAt">The current revision if the change is forced, for <see cref="ResumeRule"/>.</param>
-    public static TableDefinition RecordEnd(
-        TableDefinition? before,
-        TableDefinition after,
-        long now,
-        bool isImplied,
-        long? forcedAt = null
-    )
-    {
-        var isShared = !after.Sites.IsEmpty;
-        if (isShared)
-        {
-            return after with { SharingEnd = null };
-        }
-
-        var endsNow = before is { Sites.IsEmpty: false };
-        if (endsNow)
-        {
-            var end = new SharingEnd(now, isImplied) { Forced = forcedAt is { } at ? (before!.Conflicts, at) : null };
-            return after with { SharingEnd = end };
-        }
-
-        // The table stays unshared. An earlier end stays implied until a request confirms it.
-        var earlier = before?.SharingEnd;
-        var carriedOver = earlier is null ? null : earlier with { IsImplied = earlier.IsImplied && isImplied };
-        return after with { SharingEnd = carriedOver };
-    }
-
-    /// <summary>
-    /// Gives a table its former conflict rule when it is shared with the replacement of a lost site: the last sharing
-    /// was ended by force, and a site of the new one was not linked then. This site is the home of all rows.
-    /// </summary>
-    /// <param name="after">A definition that states no rule.</param>
-    public static TableDefinition ResumeRule(IRowReader rows, TableDefinition? before, TableDefinition after)
-    {
-        if (before?.SharingEnd?.Forced is not var (rule, endedAt) || OwnSite.Read(rows)?.Name is not { } self)
-        {
-            return after;
-        }
-
-        return after.Sites.All(site => site == self || LinkedAt(site) <= endedAt)
-            ? after
-            : after with
-            {
-                Conflicts = rule,
-                Homes = rule == ConflictRule.Home ? [new TableHome("", self, Turn: 1, From: null)] : [],
-            };
-
-        long? LinkedAt(string site) =>
-            rows.Get(SystemTables.Sites, Encoding.UTF8.GetBytes(site), rows.Position.Revision)?.Created;
-    }
 
     /// <summary>
     /// Completes a definition with the table's sharing: its sites, rules and homes. A service that defines its table at
@@ -157,47 +61,10 @@ internal static class SharingChange
             .FirstOrDefault(static fault => fault is not null);
     }
 
-    /// <summary>
-    /// Keeps the columns' merge rules in a definition whose sharing ends, because devices' uploads and a later sharing
-    /// merge by them. Any other definition is returned unchanged.
-    /// </summary>
-    /// <param name="before">The current definition; null for a new table.</param>
-    public static TableDefinition RetainMergeRules(IRowReader rows, TableDefinition? before, TableDefinition after)
-    {
-        var endsSharing = before is { Sites.IsEmpty: false } && after.Sites.IsEmpty;
-        // The new definition needs columns to carry rules, and must not already have its own way to merge.
-        var canTakeRules = after is { Leaderless: null, IsFree: false, Conflicts: not ConflictRule.Merge };
-        if (!endsSharing || !canTakeRules || MergeDefinition.RulesOf(before!) is not { Count: > 0 } rules)
-        {
-            return after;
-        }
-
-        if (WouldRulesPreventDowngrade(rows))
-        {
-            return after;
-        }
-
-        return after with
-        {
-            Conflicts = ConflictRule.Merge,
-            Columns = [.. after.Columns.Select(WithRule)],
-        };
-
-        Column WithRule(Column column)
-        {
-            // A rule that does not suit the column's new definition is dropped.
-            var kept = column with
-            {
-                Merge = rules.GetValueOrDefault(column.Name),
-            };
-            return MergeDefinition.Check(kept) is null ? kept : column;
-        }
-    }
-
     /// <summary>Validates a change of the definition, and fills in its sharing state.</summary>
     /// <param name="currentTable">The current table; null for a new one.</param>
     /// <param name="isForced">Whether an operator overrides the checks, as when another site is lost.</param>
-    /// <param name="isEnsure">Whether the request ensures the table.</param>
+    /// <param name="isEnsure">Whether the request is an "ensure", which only adds what the table lacks.</param>
     /// <param name="after">The requested definition, and afterwards the one to store.</param>
     /// <returns>The validation error; null if it is valid.</returns>
     public static ValidationError? ValidateAndApply(
@@ -299,14 +166,6 @@ internal static class SharingChange
         );
 
     /// <summary>
-    /// Whether the cluster could still be downgraded to release 0.2.0, which can't read merge rules in an unshared
-    /// table. Keeping the rules would end that, so the caller drops them. It can be downgraded while it has no device,
-    /// and still uses the first version of the logic that merges rows (for which <c>MergeRulesVersion</c> is null).
-    /// </summary>
-    private static bool WouldRulesPreventDowngrade(IRowReader rows) =>
-        OwnSite.Read(rows)?.MergeRulesVersion is null && rows.SizeOf(SystemTables.Devices).Rows == 0;
-
-    /// <summary>
     /// Rejects the end of a sharing that would leave rows at the other sites which only this site can expire or write.
     /// </summary>
     private static ValidationError? ValidateUnsharing(IRowReader rows, Table? currentTable, string? self)
@@ -366,7 +225,7 @@ internal static class SharingChange
 
     /// <summary>
     /// Changes a table that stays shared. Only its owner may do that, unless the change is forced, or only widens a
-    /// table whose sites all unite their changes.
+    /// table whose sites all merge concurrent changes (<see cref="SharingEditions.AllUnite"/>).
     /// </summary>
     private static ValidationError? ContinueSharing(
         IRowReader rows,
@@ -377,13 +236,23 @@ internal static class SharingChange
         ref TableDefinition after
     )
     {
-        // Homes are not compared, and moving one needs neither the owner nor a new edition: each has its own counter.
         var self = OwnSite.Read(rows)!;
         var requestedSites = after.Sites;
-        var isUnchanged = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(requestedSites);
-        var unites = AllUnite(rows, requestedSites);
         var owner = failovers.OwnerOf(before, self.Name);
-        if (!isUnchanged && owner != self.Name)
+
+        // Homes are not compared, and moving one needs neither the owner nor a new edition: each has its own counter.
+        if (SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(requestedSites))
+        {
+            // After a restore or a rollback, IsHeld blocks the writes to the rows whose home this site is, until it has
+            // caught up with all other sites. Forcing an unchanged definition is how an operator lifts that block.
+            after = after with
+            {
+                Sharing = before.Sharing with { IsHeld = before.Sharing.IsHeld && !isForced },
+            };
+            return null;
+        }
+
+        if (owner != self.Name)
         {
             if (isForced)
             {
@@ -393,61 +262,31 @@ internal static class SharingChange
                     Sites = [self.Name, .. after.Sites.Remove(self.Name)],
                 };
             }
-            else if (ValidateWidening(before, after, owner, unites, isEnsure) is { } error)
+            else if (ValidateWidening(rows, before, after, owner, isEnsure) is { } error)
             {
                 return error;
             }
         }
 
-        var step = failovers.OfStandby(before.Sites[0], before) is { IsForced: true } ? StepPastLostOwner : 1;
-        var needsEdition = !before.Sites.SequenceEqual(after.Sites) || !(unites || isUnchanged);
         var sharing = before.Sharing with
         {
-            Edition = before.Sharing.Edition + (needsEdition ? step : 0),
-            // After a restore or a rollback, IsHeld blocks the writes to the rows whose home this site is, until it has
-            // caught up with all other sites. Forcing an unchanged definition is how an operator lifts that block.
-            IsHeld = before.Sharing.IsHeld && !(isForced && isUnchanged),
-            Changes = RecordChanges(rows, before, after, requestedSites, self.Id),
+            Edition = SharingEditions.Next(rows, failovers, before, after),
+            Changes = SharingEditions.RecordChanges(rows, before, after, requestedSites, self.Id),
         };
         after = after with { Sharing = sharing };
         return null;
     }
 
-    private static bool AllUnite(IRowReader rows, IEnumerable<string> sites) =>
-        PageFeatures.Of(PageFormats.OfAll(rows, sites)).UnitedDefinitions;
-
-    /// <summary>Once a table has recorded changes, it records all, or an earlier one would win over this one.</summary>
-    /// <param name="requestedSites">The sites in the request's order, which a forced change may have altered.</param>
-    private static string? RecordChanges(
+    /// <summary>Validates a change at a site that is not the owner.</summary>
+    private static ValidationError? ValidateWidening(
         IRowReader rows,
         TableDefinition before,
         TableDefinition after,
-        IEnumerable<string> requestedSites,
-        ulong selfId
-    )
-    {
-        var changes = before.Sharing.Changes;
-        if (!SitesDefinition.IsSameShape(before, after) && (changes is not null || AllUnite(rows, after.Sites)))
-        {
-            changes = DefinitionChanges.Of(before).Record(before, after, selfId).ToText();
-        }
-
-        // A new site has yet to report its release, and has made no concurrent change.
-        var staying = before.Sites.Intersect(after.Sites);
-        return !before.Sites.SequenceEqual(requestedSites) && (changes is not null || AllUnite(rows, staying))
-            ? DefinitionChanges.Parse(changes).RecordSites(before.Sites, after.Sites, selfId).ToText()
-            : changes;
-    }
-
-    /// <summary>Validates a change at a site that is not the owner.</summary>
-    private static ValidationError? ValidateWidening(
-        TableDefinition before,
-        TableDefinition after,
         string owner,
-        bool unites,
         bool isEnsure
     )
     {
+        var unites = SharingEditions.AllUnite(rows, after.Sites);
         var keepsSites = before.Sites.SequenceEqual(after.Sites);
         if (!(unites && keepsSites && DefinitionChanges.OnlyWidens(before, after, mayRaiseQuotas: isEnsure)))
         {

@@ -5,31 +5,39 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
 
-/// <summary>How well a site can serve clients, from best to worst. The numbers are stored, and sent to sites.</summary>
+/// <summary>
+/// How well a site can serve clients, from best to worst. Each site's <see cref="SiteFitness"/> compares its own with
+/// the others', to decide whether <c>/readyz?sites=true</c> fails, so that a load balancer sends its clients elsewhere.
+/// </summary>
+/// <remarks>
+/// Stale rows are better than rejected writes, and those are better than missing rows. A site is "in service" if it
+/// passed its last check. It then ranks above one that returns in the same state, because it has the clients' latest
+/// writes. The numbers are stored, sent to other sites and compared, so they must not change.
+/// </remarks>
 internal enum SiteStanding
 {
-    Current,
+    Current = 0,
 
     /// <summary>It lags, and still has its clients.</summary>
-    LaggingInService,
+    LaggingInService = 1,
 
     /// <summary>It lacks old writes of a site that responds.</summary>
-    Lagging,
+    Lagging = 2,
 
     /// <summary>It can't write its own rows until it has caught up with the other sites, which all respond.</summary>
-    Held,
+    Held = 3,
 
     /// <summary>The same, but it waits for a site that does not respond, perhaps until an operator acts.</summary>
-    Waiting,
+    Waiting = 4,
 
     /// <summary>It can't serve, whatever the other sites do.</summary>
-    Blocked,
+    Blocked = 5,
 
     /// <summary>It copies, and still has its clients.</summary>
-    CopyingInService,
+    CopyingInService = 6,
 
     /// <summary>It lacks whole rows. It comes last, because an error is better than a table that looks empty.</summary>
-    Copying,
+    Copying = 7,
 }
 
 /// <summary>

@@ -18,7 +18,7 @@ internal static class RetryHandlers
     public static Task? TryDelayBatch(Call call, BatchItem[] items, byte[] body) =>
         MayWait(call) ? DelayBatch(call, items, body) : null;
 
-    private static bool MayWait(Call call) => SumRetry.MayBe(call) || MovedRetry.FindFailover(call) is not null;
+    private static bool MayWait(Call call) => SumRetry.IsCandidate(call) || MovedRetry.FindFailover(call) is not null;
 
     // These three are apart from their callers, so that other writes allocate no closure.
     private static Task? DelayRow(Call call, Handler serveLocally) =>
@@ -61,7 +61,9 @@ internal static class RetryHandlers
         Func<ValueTask> serve
     )
     {
-        return SumRetry.MayBe(call) && SumRetry.Find(call, written) is { } retry ? WaitAsync(retry) : TryServeMoved();
+        return SumRetry.IsCandidate(call) && SumRetry.Find(call, written) is { } retry
+            ? WaitAsync(retry)
+            : TryServeMoved();
 
         async Task WaitAsync(SumRetry retry)
         {
