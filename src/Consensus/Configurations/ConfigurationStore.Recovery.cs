@@ -1,13 +1,67 @@
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.Consensus.Configurations;
 
 /// <content>
-/// Chooses the configuration that a node keeps when it loses or gives up its log, which otherwise shows whether a
-/// configuration was cancelled. The examples write index/term, and the file has 5/1 (committed) and 9/2.
+/// Detects an outdated file, and chooses the configuration that a node keeps when it loses or gives up its log, which
+/// otherwise shows whether one was cancelled. The examples write index/term, and the file has 5/1 (committed) and 9/2.
 /// </content>
 internal sealed partial class ConfigurationStore
 {
+    // The marker is a second file, with _known[0].Index and _checkedTerm, which reveals a missing or older copy of this
+    // one. Null until RequireCurrent has compared the two.
+    private ConfigurationMarker? _marker;
+
+    // Invariant: every configuration in _known whose term is at most this one is committed. DropCancelled raises it
+    // after it has compared them with the log, and the marker keeps it for a start without the log.
+    private long _checkedTerm;
+
+    /// <summary>Checks that the file has every change of members that the marker and the log show.</summary>
+    /// <exception cref="LogDamageException">The file is missing, or is an older copy.</exception>
+    public void RequireCurrent(ConfigurationMarker marker, SegmentedLog log)
+    {
+        // The file is outdated if the marker names a later committed configuration, or the log has one that it lacks.
+        var (committedByMarker, checkedTerm) = marker.Read();
+        var onlyInLog = log
+            .ConfigurationsAtStart.Where(entry => log.TermAt(entry.Index) == entry.Term)
+            .Except(_known.Select(known => (known.Index, known.Term)))
+            .Select(entry => entry.Index);
+        var unknown = onlyInLog.Append(committedByMarker).Max();
+        if (unknown > _known[0].Index)
+        {
+            throw new LogDamageException(
+                _path,
+                offset: 0,
+                index: null,
+                $"it is missing or an older copy, and lacks the membership configuration of entry {unknown}"
+            );
+        }
+
+        (_marker, _checkedTerm) = (marker, checkedTerm);
+    }
+
+    /// <summary>
+    /// Called whenever the rows reach a term. Drops the configurations of earlier terms that the log lacks: they can
+    /// never be committed, and <see cref="KeepApplied"/> could not tell them from those that were.
+    /// </summary>
+    public void DropCancelled(IRaftLog log, long term)
+    {
+        lock (_gate)
+        {
+            var valid = _known
+                .Where((one, at) => at == 0 || one.Term >= term || log.TermAt(one.Index) == one.Term)
+                .ToArray();
+            if (valid.Length < _known.Length)
+            {
+                Write(valid);
+            }
+
+            _checkedTerm = valid.Skip(1).Select(one => one.Term).Where(its => its < term).Append(_checkedTerm).Max();
+            UpdateMarker();
+        }
+    }
+
     /// <summary>
     /// Called when the log is lost. The configuration at the last applied entry becomes the first, which counts without
     /// its entry. Otherwise the rows would run under earlier members, and under another history id.
@@ -67,6 +121,18 @@ internal sealed partial class ConfigurationStore
             {
                 Write([isUsable ? initial : initial with { Configuration = new(kept.Members) }, .. _known]);
             }
+        }
+    }
+
+    private void UpdateMarker()
+    {
+        try
+        {
+            _marker?.Write(_known[0].Index, _checkedTerm);
+        }
+        catch (DiskException)
+        {
+            // An older marker is still true, and a node must start on a full disk.
         }
     }
 }

@@ -12,6 +12,10 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// <remarks>
 /// For example, the file has the configurations at index 5 of term 1, and at index 9 of term 2. If a new leader
 /// replaces entry 9 with one of term 3, the terms no longer match, and the one at index 5 is in effect again.
+/// <para>
+/// At startup the order is <see cref="Open"/>, <see cref="Initialize"/>, <see cref="RequireCurrent"/> once the log is
+/// open, <see cref="KeepApplied"/> if the log was lost, and <see cref="DropCancelled"/>.
+/// </para>
 /// </remarks>
 internal sealed partial class ConfigurationStore
 {
@@ -30,14 +34,6 @@ internal sealed partial class ConfigurationStore
 
     // The content of the file; null while there is none.
     private byte[]? _stored;
-
-    // The marker is a second file, with _known[0].Index and _checkedTerm, which reveals a missing or older copy of this
-    // one. Null until RequireCurrent has compared the two.
-    private ConfigurationMarker? _marker;
-
-    // The checked term: DropCancelled has compared the configurations up to this term with the log, so those that are
-    // left are committed.
-    private long _checkedTerm;
 
     private ConfigurationStore(IDisk disk, string path, ConfigurationAt[] known, Action<int, string> stop)
     {
@@ -90,30 +86,6 @@ internal sealed partial class ConfigurationStore
     {
         new ConfigurationMarker(disk, data).Write(index: 0, checkedTerm: 0);
         SmallFile.Replace(disk, Path.Combine(data, FileName), ConfigurationFile.Encode([only]));
-    }
-
-    /// <summary>Checks that the file has every change of members that the marker and the log show.</summary>
-    /// <exception cref="LogDamageException">The file is missing, or is an older copy.</exception>
-    public void RequireCurrent(ConfigurationMarker marker, SegmentedLog log)
-    {
-        var (index, checkedTerm) = marker.Read();
-        var unknown = log
-            .ConfigurationsAtStart.Where(entry => log.TermAt(entry.Index) == entry.Term)
-            .Except(_known.Select(known => (known.Index, known.Term)))
-            .Select(entry => entry.Index)
-            .Append(index)
-            .Max();
-        if (unknown > _known[0].Index)
-        {
-            throw new LogDamageException(
-                _path,
-                offset: 0,
-                index: null,
-                $"it is missing or an older copy, and lacks the membership configuration of entry {unknown}"
-            );
-        }
-
-        (_marker, _checkedTerm) = (marker, checkedTerm);
     }
 
     /// <summary>Sets the initial configuration of a new cluster, unless the disk already has one.</summary>
@@ -213,27 +185,6 @@ internal sealed partial class ConfigurationStore
         }
     }
 
-    /// <summary>
-    /// Called whenever the rows reach a term. Drops the configurations of earlier terms that the log lacks: they can
-    /// never be committed, and <see cref="KeepApplied"/> could not tell them from those that were.
-    /// </summary>
-    public void DropCancelled(IRaftLog log, long term)
-    {
-        lock (_gate)
-        {
-            var valid = _known
-                .Where((one, at) => at == 0 || one.Term >= term || log.TermAt(one.Index) == one.Term)
-                .ToArray();
-            if (valid.Length < _known.Length)
-            {
-                Write(valid);
-            }
-
-            _checkedTerm = valid.Skip(1).Select(one => one.Term).Where(its => its < term).Append(_checkedTerm).Max();
-            UpdateMarker();
-        }
-    }
-
     /// <summary>Writes the file again if it is missing or differs from memory, and returns whether it did.</summary>
     public bool Restore()
     {
@@ -252,18 +203,6 @@ internal sealed partial class ConfigurationStore
             {
                 Write([.. _known[..at], .. _known[(at + 1)..]]);
             }
-        }
-    }
-
-    private void UpdateMarker()
-    {
-        try
-        {
-            _marker?.Write(_known[0].Index, _checkedTerm);
-        }
-        catch (DiskException)
-        {
-            // An older marker is still true, and a node must start on a full disk.
         }
     }
 
