@@ -27,9 +27,10 @@ internal sealed class EtcdMethods
         var session = api.Get<NodeSession>();
         var passwords = api.Get<Passwords>();
         var headers = new EtcdHeaders(api.Options.Node, api.History, api.Consensus);
-        var proposals = new EtcdProposals(session, api.Store);
+        var proposals = new EtcdProposals(session);
+        var firstRevision = new FirstRevision(session, api.Store, proposals);
         _maxRequestLength = api.Options.EtcdMaxRequest;
-        var reads = new EtcdReads(api.Consensus, api.Health, session, api.Store, proposals);
+        var reads = new EtcdReads(api.Consensus, api.Health, session, api.Store, firstRevision);
         var ranges = new RangeService(headers, reads);
         var transactions = new TransactionService(api.Options, session, headers, proposals, reads);
         var rows = new KeyValueService(api, session, headers, proposals, reads, transactions);
@@ -38,7 +39,7 @@ internal sealed class EtcdMethods
             "Watch/Watch",
             "watch",
             new StreamMethod(
-                (call, stream) => new WatchStream(api, session, headers, proposals, call, stream).RunAsync()
+                (call, stream) => new WatchStream(api, session, headers, firstRevision, call, stream).RunAsync()
             )
         );
         var leases = new EtcdLeaseService(session, api.Store, api.WriteMemoryLimits, headers, proposals, reads);

@@ -11,15 +11,12 @@ namespace RaftCluster.Node.Features.Etcd;
 /// <summary>
 /// Delays the reads of etcd's clients until this node is as up to date as they require, and provides views of the rows.
 /// </summary>
-/// <param name="proposals">
-/// Raises a new cluster to revision 1, because to etcd's clients the revision 0 means "no revision".
-/// </param>
 internal sealed class EtcdReads(
     IConsensus consensus,
     Health health,
     NodeSession session,
     IStateMachine store,
-    EtcdProposals proposals
+    FirstRevision firstRevision
 )
 {
     public IRowReader Read() => session.Read();
@@ -34,7 +31,7 @@ internal sealed class EtcdReads(
         }
 
         // The result is ignored, because only reads of rows must not be served at revision 0.
-        await proposals.EnsureFirstRevisionAsync(call);
+        await firstRevision.EnsureAsync(call);
         return null;
     }
 
@@ -80,6 +77,6 @@ internal sealed class EtcdReads(
 
         // Other requests may proceed at revision 0, but clients watch from the revision of a read. So a read is
         // rejected if the revision can't be raised.
-        return await proposals.EnsureFirstRevisionAsync(call);
+        return await firstRevision.EnsureAsync(call);
     }
 }

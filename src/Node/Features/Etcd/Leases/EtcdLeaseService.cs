@@ -89,7 +89,7 @@ internal sealed class EtcdLeaseService(
     /// Grants a lease while some member runs an earlier version, which knows neither <c>Id</c>, <c>IsLarge</c> nor
     /// <c>On</c>. The grant omits them, so the client can't choose the id.
     /// </summary>
-    private ValueTask<(Outcome? Outcome, EtcdStatus? Rejection)> GrantInOldFormatAsync(
+    private ValueTask<(Outcome? Outcome, EtcdStatus? Status)> GrantInOldFormatAsync(
         EtcdCall call,
         LeaseGrantRequest request,
         long ttlMs

@@ -158,7 +158,7 @@ internal sealed class MaintenanceService(
     /// </summary>
     private async ValueTask<EtcdStatus?> DisarmAsync(EtcdCall call, AlarmRequest request) =>
         request.Alarm == AlarmType.Nospace
-            ? (await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Notes.ForgetRejection), call)).Rejection
+            ? (await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Notes.ForgetRejection), call)).Status
             : null;
 
     private ResponseHeader Header() => headers.At(api.Store.Applied.Revision);

@@ -62,7 +62,7 @@ internal sealed partial class WatchStream
         // The current revision must cover the writes that this node has acknowledged. It must also be above 0, which
         // etcd's clients read as "no revision".
         await session.CatchUpAsync();
-        await proposals.EnsureFirstRevisionAsync(call);
+        await firstRevision.EnsureAsync(call);
         var currentRevision = api.Store.Applied.Revision;
         if (request.Key.IsEmpty)
         {

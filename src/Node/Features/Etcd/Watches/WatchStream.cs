@@ -28,7 +28,7 @@ internal sealed partial class WatchStream(
     NodeServices api,
     NodeSession session,
     EtcdHeaders headers,
-    EtcdProposals proposals,
+    FirstRevision firstRevision,
     EtcdCall call,
     IEtcdStream stream
 )
