@@ -122,6 +122,8 @@ internal sealed class ChangeList
         _record[0] = FormatWithRangeRemovals;
     }
 
+    public bool IsEmpty => _count == 0;
+
     /// <summary>
     /// Marks a revision that may change no row, because it only raises the revision number. Only the second format
     /// allows a record without changes.

@@ -48,7 +48,6 @@ internal sealed class RecordedApplication(IRowChanges rows)
     {
         Expect.That(revision > before.Revision, "revisions must increase");
         Begin(before with { Revision = revision - 1 }, new(revision, before.Term, before.Index, before.Time));
-        _changes.MarkRaised();
     }
 
     /// <summary>Replays an insert or an update.</summary>
@@ -127,6 +126,12 @@ internal sealed class RecordedApplication(IRowChanges rows)
     /// <returns>The position after it.</returns>
     public AppliedPosition Complete()
     {
+        // Only a raise makes a revision without changes. One is the revision 1 that etcd's clients expect of a new cluster.
+        if (_changes.IsEmpty)
+        {
+            _changes.MarkRaised();
+        }
+
         var hash = _changes.Complete();
         rows.AppendToChangeLog(_transaction.Revision, _changes.Record);
         return new AppliedPosition(

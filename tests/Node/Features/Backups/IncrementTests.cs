@@ -1,5 +1,6 @@
 using CsCheck;
 using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replay;
 using RaftCluster.StateMachine.Storage;
@@ -60,6 +61,27 @@ public sealed class IncrementTests : IDisposable
                     Task.Run(() => CompareAsync(before, between, after)).GetAwaiter().GetResult(),
                 iter: 12
             );
+
+    // A new cluster gets this revision 1 if its first client speaks etcd's protocol, and does not write.
+    [Theory, InlineData(1), InlineData(2)]
+    public async Task Increment_that_begins_with_an_empty_revision_is_restored(int target)
+    {
+        using var store = RowStore.Open(_folder.Sub("store"));
+        var (full, more, data) = (_folder.Sub("full"), _folder.Sub("more"), _folder.Sub("data"));
+        await BackupFiles.FullAsync(store, _folder.Sub("copy"), full);
+        store.Do(new Operation.Compact(Revision: 1, Raises: true));
+        List<Hash128> hashes = [store.Applied.StateHash];
+        store.Do(Entries.Put("a"));
+        hashes.Add(store.Applied.StateHash);
+        await BackupFiles.IncrementAsync(store, since: 0, more);
+
+        string[] words = ["restore", full, more, "--to-revision", $"{target}", "--node", "n1", "--data", data];
+        using var errors = new StringWriter();
+        Assert.True(await BackupCommand.RunAsync(words, TextWriter.Null, errors) == 0, errors.ToString());
+
+        using var restored = RowStore.Open(Path.Combine(data, "store"));
+        Assert.Equal((target, hashes[target - 1]), (restored.Applied.Revision, restored.Applied.StateHash));
+    }
 
     [Fact]
     public async Task An_increment_is_applied_up_to_a_revision_inside_it()
