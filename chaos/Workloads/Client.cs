@@ -374,7 +374,7 @@ internal abstract class Client : IDisposable
         try
         {
             var answer = await connection.SendAsync(method, target, body, headers);
-            return (answer, (read(answer, asked) ?? Refused(answer, asked)) with { End = Now });
+            return (answer, Interpret(answer, asked, read) with { End = Now });
         }
         catch (NotSentException unreached)
         {
@@ -383,6 +383,26 @@ internal abstract class Client : IDisposable
         catch (Exception broken) when (broken is IOException or TimeoutException)
         {
             return (null, asked with { End = Now, Outcome = lost, Error = broken.Message });
+        }
+    }
+
+    private static Operation Interpret(HttpAnswer answer, Operation asked, Func<HttpAnswer, Operation, Operation?> read)
+    {
+        try
+        {
+            return read(answer, asked) ?? Refused(answer, asked);
+        }
+        catch (Exception malformed)
+            when (asked.Consistency is null
+                && malformed
+                    is KeyNotFoundException
+                        or IndexOutOfRangeException
+                        or InvalidOperationException
+                        or JsonException
+            )
+        {
+            // A node that mixes up requests responds with the result of another kind of write.
+            return asked with { Outcome = Outcome.Dishonest, Error = $"{answer.Status} {answer.Text}" };
         }
     }
 
