@@ -13,17 +13,20 @@ internal sealed partial class BackupLocation
     /// <summary>The files of an archive that were listed last. They include all that follow the target.</summary>
     private IReadOnlyList<ArchivedFile> _listed = [];
 
+    /// <summary>Whether a listing of later backups has failed.</summary>
+    public bool LacksLaterFiles { get; private set; }
+
     /// <summary>
     /// The backups that may follow a restore's target, of any incarnation: those of the archive or the named files,
     /// and those beside them. Call it within <see cref="ReadChainAsync"/>, whose listing it reuses.
     /// </summary>
-    public async Task<List<LaterFile>> LaterFilesAsync(long revision, DateTimeOffset time, BackupHeader restored)
+    public async Task<List<LaterFile>> LaterFilesAsync(BackupHeader restored)
     {
         if (_store is null)
         {
             var named = _arguments.Positional.ConvertAll(Path.GetFullPath);
             var folders = named.ConvertAll(path => Path.GetDirectoryName(path)!);
-            return LaterFile.Among(InputsOf(named.Union(FilesIn(folders).Where(MayBeLater))), restored, Warn);
+            return LaterFile.Among(InputsOf(named.Union(FilesIn(folders).Where(IsFinished))), restored, Warn);
         }
 
         var own = BackupOwner.Of(restored).History;
@@ -31,25 +34,27 @@ internal sealed partial class BackupLocation
         var savedByHand = _store is S3Store bucket
             ? await LooseObjectsAsync(bucket)
             : InputsOf(FilesIn([Path.TrimEndingDirectorySeparator(_store.Location)]).Where(IsSavedByHand));
+
+        // Only a header tells a branch from another cluster with the same history name.
+        var others = (await OtherHistoriesAsync(own)).ToLookup(file =>
+            file.History == own || HistoryIds.IsBranch(file.HistoryId)
+        );
         return
         [
-            .. from file in files.Concat(await OtherHistoriesAsync(own))
+            .. from file in files.Concat(others[false])
             select new LaterFile(InputOf(file), file.History, file.Since, file.Revision, file.CreatedAt)
             {
                 HistoryId = file.HistoryId,
+                Branch = file.History == own ? restored.Branch : null,
             },
-            .. LaterFile.Among(savedByHand, restored, Warn),
+            .. LaterFile.Among(savedByHand.Concat(others[true].Select(InputOf)), restored, Warn),
         ];
 
-        bool MayBeLater(string path) =>
-            ArchivedFile.Parse(path, history: "", bytes: 0) is { } scheduled
-                ? scheduled.Revision >= revision || scheduled.CreatedAt > time || scheduled.Epoch != restored.Epoch
-                : LaterFile.HasSuffix(path);
+        static bool IsFinished(string path) => Path.GetExtension(path) != BackupFormat.Unfinished;
 
         // The listing has the files that are named as a node names them. Any other name may be an operator's.
         static bool IsSavedByHand(string path) =>
-            ArchivedFile.Parse(path, history: "", bytes: 0) is null
-            && Path.GetExtension(path) != BackupFormat.Unfinished;
+            ArchivedFile.Parse(path, history: "", bytes: 0) is null && IsFinished(path);
     }
 
     /// <summary>
@@ -119,6 +124,7 @@ internal sealed partial class BackupLocation
         }
         catch (S3RejectedException failed)
         {
+            LacksLaterFiles = true;
             Warn($"REVOKED TOKENS MAY WORK AGAIN: the later backups can't be listed: {failed.Message}");
             return [];
         }
@@ -141,11 +147,14 @@ internal sealed partial class BackupLocation
         try
         {
             var all = (parent ?? _store!).ListAsync(history: null, start: null, default);
-            return await all.Where(file => file.History != own && ArchivedFile.IsHistoryName(file.History))
+            var listed = _listed.Select(file => file.HistoryId).Append(null).ToHashSet();
+            return await all.Where(file => file.History != own || !listed.Contains(file.HistoryId))
+                .Where(file => ArchivedFile.IsHistoryName(file.History))
                 .ToListAsync();
         }
         catch (Exception failed) when (failed is BackupException or S3RejectedException or UnauthorizedAccessException)
         {
+            LacksLaterFiles = true;
             Warn($"REVOKED TOKENS MAY WORK AGAIN: the cluster's other incarnations can't be listed: {failed.Message}");
             return [];
         }

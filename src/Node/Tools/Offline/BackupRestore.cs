@@ -124,11 +124,11 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         MoveLeaderlessRowsForImport(rowsFolder, folder.Path);
 
         // 3. Repeat the revocations that came after the target, and keep the authentication that was turned on since.
-        var parent = BackupOwner.Of(last).History;
+        var parent = LaterFile.IncarnationOf(last);
         var access = RestoredAccess.Of(rowsFolder, parent);
         var protection = last;
         var needsLater = access is not null || !last.RequiresTokens;
-        var later = needsLater ? await LaterBackups.ListAsync(position, access?.Lineage, chain, location, Cluster) : [];
+        var later = needsLater ? await LaterBackups.ListAsync(position, access, chain, location, Cluster) : [];
         foreach (var (name, files) in later)
         {
             if (access is not null)
@@ -149,6 +149,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             }
         }
 
+        access?.MayMissRevocations |= location.LacksLaterFiles;
         var stateVersion = access?.Store(last.StateVersion) ?? last.StateVersion;
         var identity = NewIdentity(protection);
         var historyId = last.HistoryId == last.ClusterId ? null : last.HistoryId;

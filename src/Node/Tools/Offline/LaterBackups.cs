@@ -34,6 +34,9 @@ internal sealed class LaterBackups(
     /// <summary>How many files one chain gets. It opens them ahead, but ends at the first that is unusable.</summary>
     private const int FilesPerChain = 64;
 
+    /// <summary>The branch of the files whose headers name none, but which contradict the restored rows.</summary>
+    private const string Unnamed = "unnamed";
+
     private readonly HashSet<LaterFile> _unusable = [];
 
     // The changes up to this revision came before the fork. After it, another incarnation may have used any anew.
@@ -49,30 +52,30 @@ internal sealed class LaterBackups(
     private bool MayBeAncestor => incarnation is not null && access.Lineage.MayDescendFrom(incarnation);
 
     /// <summary>
-    /// Lists the later files of the restored incarnation, and the files of each other one that is its ancestor or has
-    /// run after the target.
+    /// Lists the later files of the restored incarnation, and the files of each other one that may be related.
     /// </summary>
     /// <param name="newName">The name that the restore gives the cluster; null if it keeps its name.</param>
     /// <returns>The restored incarnation has no name.</returns>
     public static async Task<List<(string? Incarnation, List<LaterFile> Files)>> ListAsync(
         AppliedPosition position,
-        Lineage? lineage,
+        RestoredAccess? access,
         BackupChain restored,
         BackupLocation location,
         string? newName
     )
     {
-        var first = restored.Backups[0].Header;
-        var time = UnixTime.FromMicroseconds(position.Time);
-        var own = BackupOwner.Of(first).History;
-        var all = (await location.LaterFilesAsync(position.Revision, time, restored.Last)).ToLookup(file =>
-            file.History
-        );
+        var (lineage, own) = (access?.Lineage, LaterFile.IncarnationOf(restored.Last));
+        var files = await location.LaterFilesAsync(restored.Last);
+        using var store = access?.OpenRows();
+        using var rows = store?.Read();
+        var all = files
+            .Select(file => file.Incarnation == own && Contradicts(file) ? file with { Branch = Unnamed } : file)
+            .ToLookup(file => file.Incarnation);
         List<(string?, List<LaterFile>)> found =
         [
             (null, [.. all[own].Where(file => file.Revision >= position.Revision)]),
         ];
-        foreach (var other in all.Where(other => other.Key != own && Counts(other)))
+        foreach (var other in all.Where(other => other.Key != own && Counts(other.First())))
         {
             // A cluster that has started again on empty disks has the same name, and none of the same tokens.
             var ids = other.Select(file => file.HistoryId).OfType<string>().Distinct().DefaultIfEmpty();
@@ -85,13 +88,12 @@ internal sealed class LaterBackups(
         return found;
 
         // A first incarnation that is no ancestor is another cluster of the same name.
-        bool Counts(IEnumerable<LaterFile> other) =>
-            other.First() is var one
-            && (one.Cluster == first.Cluster || one.Cluster == newName)
-            && (
-                lineage?.MayDescendFrom(one.History) == true
-                || (one.Epoch > 1 && other.Any(file => file.CreatedAt > time))
-            );
+        bool Counts(LaterFile one) =>
+            (one.Cluster == restored.Last.Cluster || one.Cluster == newName)
+            && (one.Epoch > 1 || lineage?.MayDescendFrom(one.Incarnation) == true);
+
+        bool Contradicts(LaterFile file) =>
+            rows is not null && file.HistoryTime is { } time && !SharedRevisions.MayHave(rows, file.Revision, time);
     }
 
     /// <summary>The header of the newest readable file, which says how its node was protected; null for none.</summary>
@@ -128,6 +130,19 @@ internal sealed class LaterBackups(
 
     public void Read()
     {
+        if (ReadUnlessBranched() is { } full)
+        {
+            access.Discard();
+            var isOfBranch = files.ToLookup(file => file.Revision >= full.Revision && file.CreatedAt >= full.CreatedAt);
+            var name = (full with { Branch = Unnamed }).Incarnation;
+            new LaterBackups(access, incarnation: null, [.. isOfBranch[false]], scratch, warn).Read();
+            new LaterBackups(access, name, [.. isOfBranch[true]], scratch, warn).Read();
+        }
+    }
+
+    /// <returns>A full backup that does not continue the restored rows as its header claims; null for none.</returns>
+    private LaterFile? ReadUnlessBranched()
+    {
         using var store = access.OpenRows();
         using var own = store.Read();
         var newest = files.Select(file => file.Revision).Append(incarnation is null ? own.Position.Revision : 0).Max();
@@ -136,16 +151,23 @@ internal sealed class LaterBackups(
         if (_isUnrelated)
         {
             access.Discard();
-            return;
+            return null;
         }
 
         var gaps = hasNews ? ReadIncrements(newest) : [];
         gaps = Without(gaps, upTo: Reflected);
-        full ??= gaps is [var first, ..] ? ReadNewestFull(first.After, Observe) : null;
+        var isBranch = false;
+        full ??= gaps is [var first, ..] ? ReadNewestFull(first.After, CrossGap) : null;
+        if (isBranch)
+        {
+            return files.First(file => file.Since is null && file.Revision == full && !_unusable.Contains(file));
+        }
+
         gaps = Without(gaps, upTo: full ?? 0);
         var known = gaps is [var open, ..] ? open.After : newest;
         if (gaps is [.., var last])
         {
+            access.MayMissRevocations = true;
             warn(
                 $"REVOKED TOKENS MAY WORK AGAIN: some of the revisions {known + 1} to {last.To}"
                     + $"{(incarnation is null ? "" : $" of {incarnation}")} can't be read"
@@ -154,9 +176,21 @@ internal sealed class LaterBackups(
 
         // An idle cluster makes files that add no revision, and they show that nothing was revoked until then.
         var time = files.Where(file => file.Revision <= known).Max(file => (DateTimeOffset?)file.CreatedAt);
-        time ??= UnixTime.FromMicroseconds(MayBeAncestor ? 0 : access.Position.Time);
+        time ??= UnixTime.FromMicroseconds(incarnation is null ? access.Position.Time : 0);
         var text = RestorableRange.Format(time.Value);
         access.Conclude(own, new KnownAccess(incarnation, known, text), Reflected, _shared?.AtMost ?? 0);
+        return null;
+
+        void CrossGap(IRowReader rows)
+        {
+            Observe(rows);
+            if (incarnation is null)
+            {
+                var shared = new SharedRevisions(own.Position.Revision);
+                shared.Compare(new(own, access.Epoch), new(rows, access.Epoch));
+                isBranch = shared.AtMost < own.Position.Revision;
+            }
+        }
 
         static List<(long After, long To)> Without(List<(long After, long To)> gaps, long upTo) =>
             [.. gaps.Where(gap => gap.To > upTo).Select(gap => (Math.Max(gap.After, upTo), gap.To))];
@@ -190,7 +224,8 @@ internal sealed class LaterBackups(
         }
 
         // An earlier epoch alone does not make an ancestor, because other clusters may have the same name.
-        _isUnrelated |= (MayBeAncestor ? _shared.AtLeast : _shared.AtMost) == 0;
+        var needsProof = MayBeAncestor && !access.Lineage.HasHistoryOf(incarnation!);
+        _isUnrelated |= (needsProof ? _shared.AtLeast : _shared.AtMost) == 0;
         _start = _shared.AtLeast;
         access.BeginWith(one => _shared.VersionAtFork(own, one.Table, Encoding.UTF8.GetBytes(one.Name)));
         return full;

@@ -6,7 +6,7 @@ using RaftCluster.Node.Features.Backups.S3;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>A backup that may have changes which came after a restore's target.</summary>
-/// <param name="History">Its incarnation: <c>CLUSTER-CLUSTERID-eEPOCH</c>.</param>
+/// <param name="History">Its history: <c>CLUSTER-CLUSTERID-eEPOCH</c>.</param>
 /// <param name="Since">The revision that it builds on; null for a full backup.</param>
 internal sealed record LaterFile(
     BackupInput Input,
@@ -22,21 +22,33 @@ internal sealed record LaterFile(
     public string? HistoryId
     {
         get;
-        init =>
-            field =
-                value is null || HistoryIds.IsBranch(value) || History.Contains(value, StringComparison.Ordinal)
-                    ? null
-                    : value;
+        init => field = value is null || History.Contains(value, StringComparison.Ordinal) ? null : value;
     }
+
+    /// <inheritdoc cref="BackupHeader.Branch"/>
+    public string? Branch { get; init; }
+
+    /// <summary>The time of its last log entry; null unless its header was read.</summary>
+    public long? HistoryTime { get; init; }
+
+    /// <summary>A cluster that has started again on old copies of its disks is another incarnation.</summary>
+    public string Incarnation => NameOf(History, Branch);
 
     public string Cluster => History[..History.LastIndexOf('-', History.LastIndexOf('-') - 1)];
 
     public int Epoch => EpochOf(History);
 
-    public static int EpochOf(string history) =>
-        int.TryParse(history.AsSpan(history.LastIndexOf('e') + 1), CultureInfo.InvariantCulture, out var epoch)
-            ? epoch
-            : 0;
+    public static string IncarnationOf(BackupHeader header) => NameOf(BackupOwner.Of(header).History, header.Branch);
+
+    /// <summary>The name of an incarnation without its branch.</summary>
+    public static string HistoryOf(string incarnation) =>
+        ArchivedFile.IsHistoryName(incarnation)
+        || incarnation.LastIndexOf("-branch-", StringComparison.Ordinal) is not (> 0 and var end)
+            ? incarnation
+            : incarnation[..end];
+
+    public static int EpochOf(string incarnation) =>
+        int.TryParse(HistoryOf(incarnation).Split('e')[^1], CultureInfo.InvariantCulture, out var epoch) ? epoch : 0;
 
     /// <summary>Finds them by their headers, among files that no listing describes.</summary>
     public static List<LaterFile> Among(IEnumerable<BackupInput> inputs, BackupHeader restored, Action<string> warn)
@@ -55,6 +67,8 @@ internal sealed record LaterFile(
                         new LaterFile(input, history, header.Since, header.Revision, header.CreatedAt)
                         {
                             HistoryId = header.HistoryId,
+                            Branch = header.Branch,
+                            HistoryTime = header.Time,
                         }
                     );
                 }
@@ -76,6 +90,9 @@ internal sealed record LaterFile(
 
     public static bool HasSuffix(string path) =>
         Path.GetExtension(path) is BackupFormat.Suffix or BackupFormat.SegmentSuffix or BackupFormat.EncryptedSuffix;
+
+    private static string NameOf(string history, string? branch) =>
+        branch is null ? history : $"{history}-{HistoryIds.OfBranch(branch)}";
 
     // A cluster that has started again on empty disks has the same id. An early header may lack the other two marks.
     private static bool IsNamesake(BackupHeader one, BackupHeader other) =>

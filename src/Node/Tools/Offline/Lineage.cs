@@ -23,6 +23,8 @@ internal sealed class Lineage
 
     private readonly Dictionary<string, string?> _historyIds = [];
 
+    private readonly long _time;
+
     // For each incarnation, the revision up to which the rows already reflect its revocations.
     private readonly Dictionary<string, long> _known = [];
 
@@ -31,11 +33,11 @@ internal sealed class Lineage
     public Lineage(IRowReader rows, string incarnation)
     {
         _known[incarnation] = rows.Position.Revision;
-        _ancestors = [incarnation];
+        (_ancestors, _time) = ([incarnation], rows.Position.Time);
         foreach (var (_, fork) in ForksOf(rows, incarnation))
         {
             _ancestors.Add(fork.Parent);
-            _historyIds[fork.Parent] = fork.HistoryId;
+            _historyIds[LaterFile.HistoryOf(fork.Parent)] = fork.HistoryId;
             foreach (var (other, revision) in fork.Known.Append(new(fork.Parent, fork.Revision)))
             {
                 _known[other] = Math.Max(revision, _known.GetValueOrDefault(other));
@@ -71,14 +73,20 @@ internal sealed class Lineage
     public long? KnownOf(string incarnation) => _known.TryGetValue(incarnation, out var known) ? known : null;
 
     /// <summary>
-    /// Whether an incarnation is an ancestor, or may be one because the records end before its epoch.
+    /// Whether an incarnation is an ancestor, or may be one: it is another branch of one, or the records end before its
+    /// epoch.
     /// </summary>
     public bool MayDescendFrom(string incarnation) =>
-        _ancestors.Contains(incarnation) || LaterFile.EpochOf(incarnation) < LaterFile.EpochOf(_ancestors[^1]);
+        HasHistoryOf(incarnation) || LaterFile.EpochOf(incarnation) < LaterFile.EpochOf(_ancestors[^1]);
+
+    /// <summary>Whether an incarnation is the restored one, an ancestor, or another branch of either.</summary>
+    public bool HasHistoryOf(string incarnation) =>
+        _ancestors.Select(LaterFile.HistoryOf).Contains(LaterFile.HistoryOf(incarnation));
 
     /// <summary>Whether another cluster has used an ancestor's name, as its history id shows.</summary>
     public bool IsNamesakeOfAncestor(string incarnation, string? historyId) =>
-        historyId is not null && (_historyIds.GetValueOrDefault(incarnation) ?? historyId) != historyId;
+        historyId is not null
+        && (_historyIds.GetValueOrDefault(LaterFile.HistoryOf(incarnation)) ?? historyId) != historyId;
 
     /// <summary>Finds where the restored rows have left an ancestor; null if it is not recorded as one.</summary>
     public RecordedStart? FindForkFrom(IRowReader own, string ancestor) =>
@@ -94,7 +102,8 @@ internal sealed class Lineage
     /// <returns>Null if the records don't connect the two.</returns>
     public RecordedStart? FindKnownStart(IRowReader own, IRowReader other, string incarnation)
     {
-        foreach (var (child, fork) in ForksOf(other, incarnation))
+        // Two branches have the same record, and part after it.
+        foreach (var (child, fork) in ForksOf(other, incarnation).TakeWhile(one => !HasHistoryOf(one.Incarnation)))
         {
             if (Knows(fork.Parent, fork.Revision))
             {
@@ -115,7 +124,7 @@ internal sealed class Lineage
     public bool IsUnrelatedTo(IRowReader later, string incarnation)
     {
         var (own, other) = (_ancestors[^1], ForksOf(later, incarnation).LastOrDefault().Fork?.Parent ?? incarnation);
-        return own != other && LaterFile.EpochOf(own) == 1 && LaterFile.EpochOf(other) == 1;
+        return !HasHistoryOf(other) && LaterFile.EpochOf(own) == 1 && LaterFile.EpochOf(other) == 1;
     }
 
     /// <summary>The version of a token, role or issuer against which another incarnation's versions are news.</summary>
@@ -134,7 +143,8 @@ internal sealed class Lineage
 
         // The restore that began it has repeated some reductions. If the restored rows reflect those already, they may
         // have been made up for since, as when a token got a new secret.
-        var isRepetitionKnown = one.Repeated is { } repeated && repeated.All(from => Knows(from.Key, from.Value));
+        var isRepetitionKnown =
+            one.Repeated is { } repeated && repeated.All(from => Knows(from.Key, from.Value)) && one.ChangedAt <= _time;
         return isRepetitionKnown ? one.VersionOf(one.Left) : one.VersionOf(one.Value) ?? own.Restored;
     }
 
@@ -147,7 +157,7 @@ internal sealed class Lineage
             .FirstOrDefault(one => one?.Repeated?.ContainsKey(incarnation) == true);
 
     private static InheritedAccess? RecordOf(IRowReader rows, string incarnation, RestoredCredential of) =>
-        Notes.ForkOf(rows, NoteOf(incarnation, of.Table, of.Name)) is [_, ..] note
+        Notes.ForkOf(rows, NoteOf(LaterFile.HistoryOf(incarnation), of.Table, of.Name)) is [_, ..] note
             ? JsonSerializer.Deserialize(note, OfflineJson.Default.InheritedAccess)
             : null;
 
@@ -157,7 +167,7 @@ internal sealed class Lineage
     private static IEnumerable<(string Incarnation, Fork Fork)> ForksOf(IRowReader rows, string incarnation)
     {
         // A parent has a lower epoch, so this ends.
-        while (Notes.ForkOf(rows, incarnation) is [_, ..] note)
+        while (Notes.ForkOf(rows, LaterFile.HistoryOf(incarnation)) is [_, ..] note)
         {
             var fork = JsonSerializer.Deserialize(note, OfflineJson.Default.Fork)!;
             yield return (incarnation, fork);
@@ -197,6 +207,9 @@ internal sealed record InheritedAccess(string Table, string Name, long Created, 
     /// </summary>
     public Dictionary<string, long>? Repeated { get; init; }
 
+    /// <summary>When it changed after a skipped entry, which may have shifted the revisions; otherwise 0.</summary>
+    public long ChangedAt { get; init; }
+
     /// <summary>Its row after those reductions; null if there were none, or if they have revoked it.</summary>
     public byte[]? Left { get; init; }
 
@@ -228,6 +241,7 @@ internal sealed record InheritedAccess(string Table, string Name, long Created, 
                     all[(table, name)] = new InheritedAccess(table, name, row?.Created ?? 0, Value: null)
                     {
                         Repeated = new() { [fork.Parent] = log.Revision },
+                        ChangedAt = log.Time,
                         Left = row?.Value.ToArray(),
                     };
                 }

@@ -12,7 +12,10 @@ internal static class ReducedRights
     {
         var (own, later) = (TokenRow.Read(restored), TokenRow.Read(changed));
         var hasOtherSecret = own.Hash.SequenceEqual(TokenRow.Read(before).Hash) && !own.Hash.SequenceEqual(later.Hash);
-        if (hasOtherSecret && own.Password is null)
+
+        // A long password has no salt, so a user of etcd's API may show only by its roles.
+        var isUser = (own.Password ?? later.Password) is not null || own.IsRoleImplicit || !own.Roles.IsEmpty;
+        if (hasOtherSecret && !isUser)
         {
             return Reduction.Removal("its secret was replaced");
         }
@@ -64,6 +67,9 @@ internal static class ReducedRights
 
         static string TextOf(Scope scope) => scope.ToString();
     }
+
+    public static bool HaveSameSecret(ReadOnlyMemory<byte> token, ReadOnlyMemory<byte> other) =>
+        TokenRow.Read(token).Hash.SequenceEqual(TokenRow.Read(other).Hash);
 
     public static byte[] WithSecretOf(byte[] restored, byte[] token) =>
         (TokenRow.Read(token) with { Hash = TokenRow.Read(restored).Hash }).ToJson();

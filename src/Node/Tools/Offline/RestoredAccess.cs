@@ -39,6 +39,9 @@ internal sealed class RestoredAccess
 
     public Lineage Lineage { get; }
 
+    /// <summary>Whether some later backups could not be listed or read.</summary>
+    public bool MayMissRevocations { get; set; }
+
     public int Epoch => LaterFile.EpochOf(_incarnation);
 
     /// <summary>What the new incarnation inherits.</summary>
@@ -105,6 +108,11 @@ internal sealed class RestoredAccess
             }
         }
 
+        if (withHistory)
+        {
+            ObserveFormerSecrets(later);
+        }
+
         _collected.AddRange(
             from row in later.Range(SystemTables.Revoked, KeyRange.All, revision)
             where row.Revision > shared
@@ -135,7 +143,7 @@ internal sealed class RestoredAccess
             var earlier = known.History is null ? null : Lineage.FindRepetition(rows, name, own);
             own.First = earlier is null ? own.First : earlier.VersionOf(earlier.Left);
             var after = Math.Max(reflected, earlier?.Repeated![name] ?? 0);
-            own.RepeatReductions(changes[(own.Table, own.Name)], name, after, mayBeShared, where);
+            own.RepeatReductions(rows, changes[(own.Table, own.Name)], name, after, mayBeShared, where);
         }
 
         foreach (
@@ -238,10 +246,45 @@ internal sealed class RestoredAccess
                     one.IsUncertain
                 )),
             ],
-            _known
+            _known,
+            MayMissRevocations
         );
 
     private IEnumerable<RestoredCredential> Reduced => _credentials.Values.Where(one => one.Reasons.Length > 0);
+
+    /// <summary>A secret that another incarnation has lost is revoked, wherever their fork seems to be.</summary>
+    private void ObserveFormerSecrets(IRowReader later)
+    {
+        using var log = later.Changes(new ChangePosition(later.OldestRevision));
+        log.ShowsRanges = true;
+        while (log.NextTransaction())
+        {
+            while (log.NextChange())
+            {
+                if (
+                    log.Table is [(byte)'$', ..]
+                    && _credentials.TryGetValue(
+                        (Encoding.UTF8.GetString(log.Table), Encoding.UTF8.GetString(log.Key)),
+                        out var own
+                    )
+                    && later.Get(own.Table, log.Key, log.Revision) is { } row
+                    && own.IsSameAs(row.Value)
+                )
+                {
+                    _collected.Add(
+                        new SystemChange(
+                            log.Revision,
+                            log.Time,
+                            own.Table,
+                            log.Key.ToArray(),
+                            row.Created,
+                            row.Value.ToArray()
+                        )
+                    );
+                }
+            }
+        }
+    }
 
     // A later incarnation may list a user or an issuer that the restored one has created again before the target.
     private IEnumerable<KeyValuePair<string, byte[]>> RevokedAtSite() =>
@@ -262,7 +305,13 @@ internal sealed class RestoredAccess
 
 /// <summary>The field <c>access</c> of <c>backup restore --json</c>.</summary>
 /// <param name="Repeated">Whether the restore has added revisions after its target.</param>
-internal sealed record AccessOutput(bool Repeated, List<LostAccess> Changes, List<KnownAccess> KnownUpTo);
+/// <param name="Incomplete">Whether it has warned that revoked tokens may work again.</param>
+internal sealed record AccessOutput(
+    bool Repeated,
+    List<LostAccess> Changes,
+    List<KnownAccess> KnownUpTo,
+    bool Incomplete
+);
 
 /// <param name="Uncertain">Whether the backups can't tell if another incarnation took it away, or never had it.</param>
 internal sealed record LostAccess(string Kind, string Name, bool Revoked, string[] Reasons, bool Uncertain);

@@ -1,3 +1,4 @@
+using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.StateMachine;
@@ -32,15 +33,23 @@ internal sealed class RestoredCredential(InheritedAccess restored)
     /// <summary>The record for <see cref="Lineage"/>.</summary>
     public InheritedAccess Inherited => Reasons is [] ? restored : restored with { Repeated = _repeated, Left = Value };
 
+    /// <summary>Whether a version has the restored secret. A role or an issuer must be wholly equal.</summary>
+    public bool IsSameAs(ReadOnlyMemory<byte> version) =>
+        Table == SystemTables.Tokens
+            ? ReducedRights.HaveSameSecret(Restored.Value, version)
+            : version.Span.SequenceEqual(Restored.Value);
+
     /// <summary>
     /// Repeats each change that has taken something from the version before it. A grant or a creation is none,
     /// even if it leaves less than the restored version has.
     /// </summary>
+    /// <param name="rows">The restored rows.</param>
     /// <param name="later">Its versions in one incarnation, in order.</param>
     /// <param name="reflected">The revision up to which the restored version reflects the changes already.</param>
     /// <param name="mayBeShared">The last revision that may be the restored incarnation's own too.</param>
     /// <param name="where">The words before each reason.</param>
     public void RepeatReductions(
+        IRowReader rows,
         IEnumerable<SystemChange> later,
         string incarnation,
         long reflected,
@@ -49,6 +58,14 @@ internal sealed class RestoredCredential(InheritedAccess restored)
     )
     {
         var before = First;
+
+        // The secret identifies a row better than its revisions, which a recovery may have shifted.
+        var existing = later.SkipWhile(change => change.Value is null);
+        if (First is { IsGuess: true } && existing.Take(1).ToList() is [var seen] && IsSameAs(seen.Value))
+        {
+            (before, later) = (First with { Created = seen.Created }, existing);
+        }
+
         foreach (var change in later)
         {
             if (
@@ -56,6 +73,7 @@ internal sealed class RestoredCredential(InheritedAccess restored)
                 && before is not null
                 && Value is not null
                 && Repeat(before, change) is { Reasons.Count: > 0 } loss
+                && !IsGivenAfter(rows, change.Time, needsNewRow: loss.Value is not null)
             )
             {
                 // A row that both have had is gone for certain, whichever version the other one began with.
@@ -73,6 +91,24 @@ internal sealed class RestoredCredential(InheritedAccess restored)
 
             before = change.Value is null ? null : new AccessVersion(change.Created, change.Value);
         }
+    }
+
+    /// <summary>Whether the restored history shows that it was created, or got its secret, after a time.</summary>
+    private bool IsGivenAfter(IRowReader rows, long time, bool needsNewRow)
+    {
+        var key = Encoding.UTF8.GetBytes(Name);
+        var given = Restored.Created;
+        for (
+            var at = rows.Position.Revision;
+            Table == SystemTables.Tokens && !needsNewRow && at >= Math.Max(given, rows.OldestRevision);
+            at--
+        )
+        {
+            var row = rows.Get(Table, key, at)!;
+            (given, at) = IsSameAs(row.Value) ? (given, row.Revision) : (at + 1, 0);
+        }
+
+        return SharedRevisions.TimeOf(rows, given) > time;
     }
 
     private Reduction? Repeat(AccessVersion before, SystemChange change)

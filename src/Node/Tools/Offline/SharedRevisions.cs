@@ -25,12 +25,23 @@ internal sealed class SharedRevisions(long limit)
     private long _lastCreatedAlike;
     private long _beforeDifference = limit;
 
+    // A recovery that leaves out an entry may give the later ones other revisions.
+    private long _lastShifted;
+
     /// <summary>The last revision that both certainly have.</summary>
     public long AtLeast => Math.Min(Math.Max(_lastAlike, _lastCreatedAlike), Math.Min(_beforeDifference, _limit));
 
     /// <summary>The last revision that both may have.</summary>
     /// <remarks>Revisions can be alike after a difference, if a recovery has left out one entry.</remarks>
-    public long AtMost => Math.Min(Math.Max(_lastAlike, _beforeDifference), _limit);
+    public long AtMost => Math.Max(Math.Min(Math.Max(_lastAlike, _beforeDifference), _limit), _lastShifted);
+
+    /// <summary>Whether the history of some rows may have been, or may get, at a revision at a time.</summary>
+    public static bool MayHave(IRowReader rows, long revision, long time) =>
+        (revision >= rows.Position.Revision || time <= StampFrom(rows, revision + 1).Time)
+        && (
+            StampFrom(rows, Math.Min(revision, rows.Position.Revision)) is var last
+            && (last.Revision > revision || last.Time <= time)
+        );
 
     /// <summary>Narrows the bounds by the rows of both incarnations.</summary>
     public void Compare(IncarnationRows own, IncarnationRows other)
@@ -42,7 +53,22 @@ internal sealed class SharedRevisions(long limit)
         CompareTimelines(other, own);
         CompareRows(own, other);
         CompareRows(other, own);
+        foreach (var token in own.Rows.Range(SystemTables.Tokens, KeyRange.All, own.Rows.Position.Revision))
+        {
+            if (
+                other.Rows.Get(SystemTables.Tokens, token.Key.Span, other.Rows.Position.Revision) is { } twin
+                && twin.Created != token.Created
+                && ReducedRights.HaveSameSecret(token.Value, twin.Value)
+            )
+            {
+                _lastShifted = Math.Max(_lastShifted, token.Created);
+            }
+        }
     }
+
+    /// <summary>When a revision was made; 0 if the change log no longer has it.</summary>
+    public static long TimeOf(IRowReader rows, long revision) =>
+        StampFrom(rows, revision) is var stamp && stamp.Revision == revision ? stamp.Time : 0;
 
     /// <summary>
     /// The version of a row with which the other incarnation began, as far as the restored rows show it.

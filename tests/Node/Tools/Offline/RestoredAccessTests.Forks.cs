@@ -183,7 +183,7 @@ public sealed partial class RestoredAccessTests
         Assert.All(Restored(Tokens).Values, row => Assert.True(TokenRow.Read(row).MatchesSecret("own")));
     }
 
-    [Theory, InlineData(3, "2:1"), InlineData(5, "2:1"), InlineData(5, "2:0")]
+    [Theory, InlineData(3, "2:1"), InlineData(3, "2:0"), InlineData(5, "2:1"), InlineData(5, "2:0")]
     public async Task Recovery_that_skips_an_entry_records_what_it_began_with(int target, string skip)
     {
         var disk = _folder.Sub("disk");
