@@ -41,12 +41,8 @@ internal sealed partial class BackupLocation
         );
         return
         [
-            .. from file in files.Concat(others[false])
-            select new LaterFile(InputOf(file), file.History, file.Since, file.Revision, file.CreatedAt)
-            {
-                HistoryId = file.HistoryId,
-                Branch = file.History == own ? restored.Branch : null,
-            },
+            .. from file in LaterFile.Listed(files.Concat(others[false]), InputOf)
+            select file.History == own ? file with { Branch = restored.Branch } : file,
             .. LaterFile.Among(savedByHand.Concat(others[true].Select(InputOf)), restored, Warn),
         ];
 

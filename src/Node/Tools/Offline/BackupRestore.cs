@@ -125,7 +125,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
 
         // 3. Repeat the revocations that came after the target, and keep the authentication that was turned on since.
         var parent = LaterFile.IncarnationOf(last);
-        var access = RestoredAccess.Of(rowsFolder, parent);
+        var access = RestoredAccess.Of(rowsFolder, chain);
         var protection = last;
         var needsLater = access is not null || !last.RequiresTokens;
         var later = needsLater ? await LaterBackups.ListAsync(position, access, chain, location, Cluster) : [];

@@ -3,7 +3,6 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Archive;
-using RaftCluster.Node.Features.Backups.S3;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -69,13 +68,16 @@ internal sealed class LaterBackups(
         using var store = access?.OpenRows();
         using var rows = store?.Read();
         var all = files
+            .Where(file => file.Incarnation == own || Counts(file))
+            .GroupBy(file => (file.Incarnation, file.HistoryId))
+            .SelectMany(named => lineage?.BranchOf(rows!, named.Key.Incarnation).Separate(named) ?? named)
             .Select(file => file.Incarnation == own && Contradicts(file) ? file with { Branch = Unnamed } : file)
             .ToLookup(file => file.Incarnation);
         List<(string?, List<LaterFile>)> found =
         [
             (null, [.. all[own].Where(file => file.Revision >= position.Revision)]),
         ];
-        foreach (var other in all.Where(other => other.Key != own && Counts(other.First())))
+        foreach (var other in all.Where(other => other.Key != own))
         {
             // A cluster that has started again on empty disks has the same name, and none of the same tokens.
             var ids = other.Select(file => file.HistoryId).OfType<string>().Distinct().DefaultIfEmpty();
@@ -92,6 +94,7 @@ internal sealed class LaterBackups(
             (one.Cluster == restored.Last.Cluster || one.Cluster == newName)
             && (one.Epoch > 1 || lineage?.MayDescendFrom(one.Incarnation) == true);
 
+        // The files of older releases have no timelines.
         bool Contradicts(LaterFile file) =>
             rows is not null && file.HistoryTime is { } time && !SharedRevisions.MayHave(rows, file.Revision, time);
     }
@@ -106,7 +109,7 @@ internal sealed class LaterBackups(
             {
                 return file.Input.ReadHeader();
             }
-            catch (Exception failed) when (IsFaultOfFile(failed))
+            catch (Exception failed) when (LaterFile.IsFaultOfFile(failed))
             {
                 failure = failed;
             }
@@ -119,14 +122,6 @@ internal sealed class LaterBackups(
 
         return null;
     }
-
-    private static bool IsFaultOfFile(Exception failure) =>
-        failure
-            is BackupException
-                or S3RejectedException
-                or FileNotFoundException
-                or UnauthorizedAccessException
-                or StorageException { Fault: StorageFault.Corrupt };
 
     public void Read()
     {
@@ -204,7 +199,7 @@ internal sealed class LaterBackups(
         if (known is not null)
         {
             _start = known.Revision;
-            access.BeginWith(one => access.Lineage.VersionAtStart(known, one));
+            access.BeginWith(_start, one => access.Lineage.VersionAtStart(known, one));
             return null;
         }
 
@@ -227,7 +222,7 @@ internal sealed class LaterBackups(
         var needsProof = MayBeAncestor && !access.Lineage.HasHistoryOf(incarnation!);
         _isUnrelated |= (needsProof ? _shared.AtLeast : _shared.AtMost) == 0;
         _start = _shared.AtLeast;
-        access.BeginWith(one => _shared.VersionAtFork(own, one.Table, Encoding.UTF8.GetBytes(one.Name)));
+        access.BeginWith(_start, one => _shared.VersionAtFork(own, one.Table, Encoding.UTF8.GetBytes(one.Name)));
         return full;
 
         void ReadRecord(IRowReader rows)
@@ -240,7 +235,7 @@ internal sealed class LaterBackups(
             }
 
             _shared = null;
-            access.BeginWith(one => access.Lineage.VersionAtStart(start, one));
+            access.BeginWith(start.Revision, one => access.Lineage.VersionAtStart(start, one));
             Observe(rows);
         }
 
@@ -320,7 +315,7 @@ internal sealed class LaterBackups(
                 }
             });
         }
-        catch (Exception failed) when (IsFaultOfFile(failed))
+        catch (Exception failed) when (LaterFile.IsFaultOfFile(failed))
         {
             Drop(opening ?? some[chain.Progress.Files], failed);
         }
@@ -371,7 +366,7 @@ internal sealed class LaterBackups(
                 read(rows);
                 return rows.Position.Revision;
             }
-            catch (Exception failed) when (IsFaultOfFile(failed))
+            catch (Exception failed) when (LaterFile.IsFaultOfFile(failed))
             {
                 // The chain opens files ahead, so only an attempt with the full backup alone shows that it is at fault.
                 if (some.Count == 1)

@@ -2,6 +2,8 @@ using System.Globalization;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Features.Backups.S3;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -28,6 +30,12 @@ internal sealed record LaterFile(
     /// <inheritdoc cref="BackupHeader.Branch"/>
     public string? Branch { get; init; }
 
+    /// <summary>
+    /// The timelines of its branch. The files that continue one full backup share those of the newest, so that few
+    /// headers are read.
+    /// </summary>
+    public required Lazy<Timelines> Timelines { get; init; }
+
     /// <summary>The time of its last log entry; null unless its header was read.</summary>
     public long? HistoryTime { get; init; }
 
@@ -50,6 +58,30 @@ internal sealed record LaterFile(
     public static int EpochOf(string incarnation) =>
         int.TryParse(HistoryOf(incarnation).Split('e')[^1], CultureInfo.InvariantCulture, out var epoch) ? epoch : 0;
 
+    /// <summary>Describes the files of a listing by their names.</summary>
+    public static IEnumerable<LaterFile> Listed(
+        IEnumerable<ArchivedFile> files,
+        Func<ArchivedFile, BackupInput> inputOf
+    )
+    {
+        foreach (var ofNode in files.GroupBy(file => (file.History, file.HistoryId, file.Prefix)))
+        {
+            // A node that was started on an old copy of its disk begins again with a full backup.
+            Lazy<Timelines>? ofRun = null;
+            foreach (var file in ofNode.OrderByDescending(file => (file.CreatedAt, !file.IsFull)))
+            {
+                var input = inputOf(file);
+                var timelines = (file.IsFull ? null : ofRun) ?? new(() => TimelinesOf(input));
+                ofRun = file.IsFull ? null : timelines;
+                yield return new(input, file.History, file.Since, file.Revision, file.CreatedAt)
+                {
+                    HistoryId = file.HistoryId,
+                    Timelines = timelines,
+                };
+            }
+        }
+    }
+
     /// <summary>Finds them by their headers, among files that no listing describes.</summary>
     public static List<LaterFile> Among(IEnumerable<BackupInput> inputs, BackupHeader restored, Action<string> warn)
     {
@@ -69,6 +101,7 @@ internal sealed record LaterFile(
                             HistoryId = header.HistoryId,
                             Branch = header.Branch,
                             HistoryTime = header.Time,
+                            Timelines = new(header.Timelines),
                         }
                     );
                 }
@@ -90,6 +123,28 @@ internal sealed record LaterFile(
 
     public static bool HasSuffix(string path) =>
         Path.GetExtension(path) is BackupFormat.Suffix or BackupFormat.SegmentSuffix or BackupFormat.EncryptedSuffix;
+
+    /// <summary>Whether a failure concerns only one file, unlike an outage of its bucket or disk.</summary>
+    public static bool IsFaultOfFile(Exception failure) =>
+        failure
+            is BackupException
+                or S3RejectedException
+                or FileNotFoundException
+                or UnauthorizedAccessException
+                or StorageException { Fault: StorageFault.Corrupt };
+
+    private static Timelines TimelinesOf(BackupInput input)
+    {
+        try
+        {
+            return input.ReadHeader().Timelines;
+        }
+        catch (Exception failed) when (IsFaultOfFile(failed))
+        {
+            // The search for revocations warns of it, if it needs that file.
+            return new([], Revision: 0);
+        }
+    }
 
     private static string NameOf(string history, string? branch) =>
         branch is null ? history : $"{history}-{HistoryIds.OfBranch(branch)}";

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Features.Backups;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.Offline;
@@ -25,13 +26,21 @@ internal sealed class Lineage
 
     private readonly long _time;
 
+    private readonly Branch _branch;
+
     // For each incarnation, the revision up to which the rows already reflect its revocations.
     private readonly Dictionary<string, long> _known = [];
 
     /// <param name="rows">Restored rows.</param>
-    /// <param name="incarnation">The name of the incarnation that has written them.</param>
-    public Lineage(IRowReader rows, string incarnation)
+    /// <param name="restored">The files that they come from.</param>
+    public Lineage(IRowReader rows, BackupChain restored)
     {
+        // The rows list only the timelines of their full backup.
+        var headers = restored.Backups.Select(file => file.Header).Append(restored.Last).ToList();
+        var ofFull = rows.Timelines with { Revision = headers[0].IsIncrement ? 0 : headers[0].Revision };
+        _branch = Branch.Of(headers.Select(header => header.Timelines).Append(ofFull));
+
+        var incarnation = LaterFile.IncarnationOf(restored.Last);
         _known[incarnation] = rows.Position.Revision;
         (_ancestors, _time) = ([incarnation], rows.Position.Time);
         foreach (var (_, fork) in ForksOf(rows, incarnation))
@@ -95,6 +104,12 @@ internal sealed class Lineage
             .Select(one => new RecordedStart(own, one.Incarnation, one.Fork.Revision))
             .FirstOrDefault();
 
+    /// <summary>What the restored rows show of the branch that an incarnation's name stands for.</summary>
+    public Branch BranchOf(IRowReader own, string incarnation) =>
+        incarnation == _ancestors[0]
+            ? _branch
+            : Branch.OfStarts(own.Timelines, upTo: FindForkFrom(own, incarnation)?.Revision ?? 0);
+
     /// <summary>
     /// Finds the newest recorded start that another incarnation descends from, and whose revocations the restored rows
     /// reflect. All that it has changed since is news.
@@ -105,6 +120,12 @@ internal sealed class Lineage
         // Two branches have the same record, and part after it.
         foreach (var (child, fork) in ForksOf(other, incarnation).TakeWhile(one => !HasHistoryOf(one.Incarnation)))
         {
+            // A record names its parent, but not the branch that a rollback has left it in.
+            if (BranchOf(own, fork.Parent).Contradicts(Branch.OfStarts(other.Timelines, fork.Revision)))
+            {
+                return null;
+            }
+
             if (Knows(fork.Parent, fork.Revision))
             {
                 return new RecordedStart(other, child, fork.Revision);

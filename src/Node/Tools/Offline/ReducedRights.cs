@@ -8,13 +8,18 @@ internal static class ReducedRights
     /// <summary>
     /// What a change leaves of a restored token. It replaces only the secret of the version before it.
     /// </summary>
-    public static Reduction OfToken(byte[] restored, byte[] before, byte[] changed)
+    /// <param name="mayBeUser">Whether etcd's clients have used the cluster, so that it may have users.</param>
+    public static Reduction OfToken(byte[] restored, byte[] before, byte[] changed, bool mayBeUser)
     {
         var (own, later) = (TokenRow.Read(restored), TokenRow.Read(changed));
         var hasOtherSecret = own.Hash.SequenceEqual(TokenRow.Read(before).Hash) && !own.Hash.SequenceEqual(later.Hash);
 
-        // A long password has no salt, so a user of etcd's API may show only by its roles.
-        var isUser = (own.Password ?? later.Password) is not null || own.IsRoleImplicit || !own.Roles.IsEmpty;
+        // A long password has no salt, so a user with only a built-in role looks like a token for all rows.
+        var isUser =
+            (own.Password ?? later.Password) is not null
+            || own.IsRoleImplicit
+            || !own.Roles.IsEmpty
+            || (mayBeUser && own.On.IsEmpty && !Rights.IsForNodes(own.Right));
         if (hasOtherSecret && !isUser)
         {
             return Reduction.Removal("its secret was replaced");
@@ -51,7 +56,8 @@ internal static class ReducedRights
         var reasons = Reduction.Where(
             (
                 hasOtherSecret,
-                "its password was changed, and neither password works: set one with 'etcdctl user passwd'"
+                "its password or secret was replaced, and neither works: set one with 'etcdctl user passwd' or "
+                    + "'raftctl token create'"
             ),
             (left.Right != own.Right || left.IsRoleImplicit != own.IsRoleImplicit, "it has a lower role"),
             (!left.On.Select(TextOf).SequenceEqual(own.On.Select(TextOf).Distinct()), "it has fewer rows"),

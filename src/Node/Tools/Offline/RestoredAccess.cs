@@ -25,13 +25,13 @@ internal sealed class RestoredAccess
     private readonly List<KnownAccess> _known = [];
     private bool _hasAddedRevision;
 
-    private RestoredAccess(IRowReader rows, string folder, string incarnation)
+    private RestoredAccess(IRowReader rows, string folder, BackupChain restored)
     {
-        _folder = folder;
-        (Position, _incarnation, Lineage) = (rows.Position, incarnation, new Lineage(rows, incarnation));
+        (_folder, _incarnation) = (folder, LaterFile.IncarnationOf(restored.Last));
+        (Position, Lineage) = (rows.Position, new Lineage(rows, restored));
         _credentials = InheritedAccess
             .Of(rows)
-            .ToDictionary(one => (one.Table, one.Name), one => new RestoredCredential(one));
+            .ToDictionary(one => (one.Table, one.Name), one => new RestoredCredential(one, restored.Last.EtcdClients));
     }
 
     /// <summary>The position to which the rows were restored.</summary>
@@ -53,12 +53,12 @@ internal sealed class RestoredAccess
             .GroupBy(one => one.History ?? _incarnation)
             .ToDictionary(same => same.Key, same => same.Min(one => one.Revision));
 
-    /// <summary>Reads the restored rows of an incarnation. Returns null if they give nobody access.</summary>
-    public static RestoredAccess? Of(string folder, string incarnation)
+    /// <summary>Reads the rows that were restored from some files. Returns null if they give nobody access.</summary>
+    public static RestoredAccess? Of(string folder, BackupChain restored)
     {
         using var store = RowStore.Open(folder);
         using var rows = store.Read();
-        var access = new RestoredAccess(rows, folder, incarnation);
+        var access = new RestoredAccess(rows, folder, restored);
         return access._credentials.Count > 0 ? access : null;
     }
 
@@ -66,11 +66,12 @@ internal sealed class RestoredAccess
     public RowStore OpenRows() => RowStore.Open(_folder);
 
     /// <summary>Sets the versions against which those of the incarnation that is being read are news.</summary>
-    public void BeginWith(Func<RestoredCredential, AccessVersion?> first)
+    /// <param name="fork">The last restored revision that it is known to have too.</param>
+    public void BeginWith(long fork, Func<RestoredCredential, AccessVersion?> first)
     {
         foreach (var own in _credentials.Values)
         {
-            own.First = first(own);
+            (own.Fork, own.First) = (fork, first(own));
         }
     }
 
@@ -99,12 +100,22 @@ internal sealed class RestoredAccess
             {
                 if (later.Get(table, key, at) is not { } row)
                 {
-                    _collected.Add(new SystemChange(at, time, table, key, Created: 0, Value: null));
+                    _collected.Add(
+                        new SystemChange(at, time, table, key, Created: 0, Value: null) { MayBeEarlier = true }
+                    );
                     break;
                 }
 
                 at = row.Revision;
-                _collected.Add(new SystemChange(at, time, table, key, row.Created, row.Value.ToArray()));
+                var change = new SystemChange(
+                    at,
+                    SharedRevisions.TimeOf(later, at),
+                    table,
+                    key,
+                    row.Created,
+                    row.Value.ToArray()
+                );
+                _collected.Add(change.Time > 0 ? change : change with { Time = time, MayBeEarlier = true });
             }
         }
 
@@ -219,8 +230,8 @@ internal sealed class RestoredAccess
         if (Reduced.Any(one => one.IsUncertain))
         {
             output.WriteLine(
-                "Where the backups can't tell, access is not given back. If you know that the other incarnation has "
-                    + "revoked nothing, move its files away and restore again."
+                "Where the backups can't tell, access is not given back. If you need none of the other "
+                    + "incarnation's revocations, move its files away and restore again."
             );
         }
 
@@ -313,7 +324,7 @@ internal sealed record AccessOutput(
     bool Incomplete
 );
 
-/// <param name="Uncertain">Whether the backups can't tell if another incarnation took it away, or never had it.</param>
+/// <param name="Uncertain">Whether the backups can't tell if it should be lost.</param>
 internal sealed record LostAccess(string Kind, string Name, bool Revoked, string[] Reasons, bool Uncertain);
 
 /// <param name="History">Another incarnation; null for the one that was restored.</param>

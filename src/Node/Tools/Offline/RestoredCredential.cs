@@ -6,8 +6,11 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>A restored token, role or issuer, and what its later versions leave of it.</summary>
-internal sealed class RestoredCredential(InheritedAccess restored)
+/// <param name="mayBeUser">Whether etcd's clients have used the cluster.</param>
+internal sealed class RestoredCredential(InheritedAccess restored, bool mayBeUser)
 {
+    private const string MayBeGivenAnew = ", and the backups can't tell whether it was given anew after that";
+
     private readonly Dictionary<string, long> _repeated = [];
 
     public string Table => restored.Table;
@@ -24,11 +27,14 @@ internal sealed class RestoredCredential(InheritedAccess restored)
 
     public string[] Reasons { get; private set; } = [];
 
-    /// <summary>Whether it has lost something that may never have been taken from it.</summary>
+    /// <summary>Whether it has lost something that may never have been taken from it, or was given anew.</summary>
     public bool IsUncertain { get; private set; }
 
     /// <summary>The version with which the incarnation that is being read began; null if it had none.</summary>
     public AccessVersion? First { get; set; }
+
+    /// <summary>The last restored revision that the incarnation that is being read is known to have too.</summary>
+    public long Fork { get; set; }
 
     /// <summary>The record for <see cref="Lineage"/>.</summary>
     public InheritedAccess Inherited => Reasons is [] ? restored : restored with { Repeated = _repeated, Left = Value };
@@ -73,7 +79,7 @@ internal sealed class RestoredCredential(InheritedAccess restored)
                 && before is not null
                 && Value is not null
                 && Repeat(before, change) is { Reasons.Count: > 0 } loss
-                && !IsGivenAfter(rows, change.Time, needsNewRow: loss.Value is not null)
+                && IsGivenAfter(rows, before, change, loss) is not true and var isGiven
             )
             {
                 // A row that both have had is gone for certain, whichever version the other one began with.
@@ -82,10 +88,10 @@ internal sealed class RestoredCredential(InheritedAccess restored)
                     !isGone && (before.IsGuess || (First is { IsGuess: true } && change.Revision <= mayBeShared));
                 var reasons = isGuess
                     ? [$"the backups can't tell whether {incarnation} has taken it away, or never had it as it is here"]
-                    : loss.Reasons.Select(reason => where + reason);
+                    : loss.Reasons.Select(reason => where + reason + (isGiven is null ? MayBeGivenAnew : ""));
                 (Value, Format) = (loss.Value, loss.Format);
                 Reasons = [.. Value is null ? reasons : Reasons.Union(reasons)];
-                IsUncertain = isGuess || (IsUncertain && Value is not null);
+                IsUncertain = isGuess || isGiven is null || (IsUncertain && Value is not null);
                 _repeated[incarnation] = change.Revision;
             }
 
@@ -93,22 +99,37 @@ internal sealed class RestoredCredential(InheritedAccess restored)
         }
     }
 
-    /// <summary>Whether the restored history shows that it was created, or got its secret, after a time.</summary>
-    private bool IsGivenAfter(IRowReader rows, long time, bool needsNewRow)
+    /// <summary>Whether the restored incarnation has given anew, after a change, what that change takes away.</summary>
+    /// <returns>Null if the backups can't tell.</returns>
+    private bool? IsGivenAfter(IRowReader rows, AccessVersion before, SystemChange change, Reduction loss)
     {
-        var key = Encoding.UTF8.GetBytes(Name);
-        var given = Restored.Created;
-        for (
-            var at = rows.Position.Revision;
-            Table == SystemTables.Tokens && !needsNewRow && at >= Math.Max(given, rows.OldestRevision);
-            at--
-        )
+        // Go back to the last version from which the change takes nothing. A deleted token may have had another secret.
+        var (key, given) = (Encoding.UTF8.GetBytes(Name), Restored.Created);
+        var row = rows.Get(Table, key, rows.Position.Revision)!;
+        var lastChanged = row.Revision;
+        while (row.Revision > Math.Max(given, rows.OldestRevision))
         {
-            var row = rows.Get(Table, key, at)!;
-            (given, at) = IsSameAs(row.Value) ? (given, row.Revision) : (at + 1, 0);
+            var older = rows.Get(Table, key, row.Revision - 1)!;
+            var lacksIt = loss.Value is null
+                ? Table == SystemTables.Tokens && !IsSameAs(older.Value)
+                : WhatIsLeft(older.Value.ToArray(), before.Value, change.Value!).Reasons.Count == 0;
+            (given, row) = lacksIt ? (row.Revision, row) : (given, older);
         }
 
-        return SharedRevisions.TimeOf(rows, given) > time;
+        if (SharedRevisions.TimeOf(rows, given) > change.Time)
+        {
+            return true;
+        }
+
+        // Any change may have given a part of the rights again. Of what was deleted, only a new row or secret counts.
+        var latest = (loss.Value, Table) switch
+        {
+            (not null, _) => lastChanged,
+            (_, SystemTables.Tokens) => IsSameAs(before.Value) ? 0 : row.Revision,
+            _ => given,
+        };
+        var mayBeLater = change.MayBeEarlier || SharedRevisions.LatestTimeOf(rows, latest) > change.Time;
+        return latest > Fork && mayBeLater ? null : false;
     }
 
     private Reduction? Repeat(AccessVersion before, SystemChange change)
@@ -132,7 +153,7 @@ internal sealed class RestoredCredential(InheritedAccess restored)
     private Reduction WhatIsLeft(byte[] own, byte[] before, byte[] changed) =>
         Table switch
         {
-            SystemTables.Tokens => ReducedRights.OfToken(own, before, changed),
+            SystemTables.Tokens => ReducedRights.OfToken(own, before, changed, mayBeUser),
             SystemTables.Roles => ReducedRights.OfRole(own, changed),
             _ => ReducedIssuer.Of(own, before, changed),
         };

@@ -70,6 +70,9 @@ internal sealed class SharedRevisions(long limit)
     public static long TimeOf(IRowReader rows, long revision) =>
         StampFrom(rows, revision) is var stamp && stamp.Revision == revision ? stamp.Time : 0;
 
+    /// <summary>A time by which a revision was made, even if the change log no longer has it.</summary>
+    public static long LatestTimeOf(IRowReader rows, long revision) => StampFrom(rows, revision).Time;
+
     /// <summary>
     /// The version of a row with which the other incarnation began, as far as the restored rows show it.
     /// </summary>

@@ -10,8 +10,13 @@ namespace RaftCluster.Tests.Node.Tools.Offline;
 /// <content>Incarnations whose names, times or revisions mislead.</content>
 public sealed partial class RestoredAccessTests
 {
+    // Releases before 0.8.0 don't.
+    private bool _savesTimelines = true;
+
     public static MatrixTheoryData<string, bool, bool> Branches =>
-        new(["archive", "files", "unnamed"], [false, true], [false, true]);
+        new(["archive", "files", "unnamed", "older release"], [false, true], [false, true]);
+
+    public static MatrixTheoryData<bool, bool, int> Rollbacks => new([false, true], [false, true], [0, 1, 2]);
 
     [Theory, MemberData(nameof(Branches))]
     public async Task Cluster_on_rolled_back_disks_is_another_incarnation(
@@ -21,14 +26,14 @@ public sealed partial class RestoredAccessTests
     )
     {
         var ofMain = BackupFiles.Header with { HistoryId = "4444444444444444" };
-        var ofBranch = ofMain with { Branch = form == "unnamed" ? null : "0e1e2e3e" };
+        var ofBranch = ofMain with { Branch = form is "archive" or "files" ? "0e1e2e3e" : null };
+        _savesTimelines = form != "older release";
         Write(_live, [.. Names("in-branch in-main kept").Select(name => Put(Tokens, name, Writer))]);
         await SaveAsync(_live, ofMain);
-        _live.Checkpoint(_folder.Sub("snapshot"));
+        using var rolledBack = RolledBack();
         Write(_live, [Revoke("in-main"), Put(Tokens, "new-in-main", Writer)], term: 2);
         Work(_live, compacts: false);
         var main = await SaveAsync(_live, ofMain);
-        using var rolledBack = RowStore.Open(_folder.Sub("snapshot"));
         Write(rolledBack, [Revoke("in-branch"), Put(Tokens, "new-in-branch", Writer)], term: 2);
         Work(rolledBack, compacts: false, writes: isAhead ? 10 : 1);
         var branch = await SaveAsync(rolledBack, ofBranch);
@@ -43,6 +48,82 @@ public sealed partial class RestoredAccessTests
         Assert.Equal(["kept", restoresBranch ? "new-in-branch" : "new-in-main"], Restored(Tokens).Keys);
         Assert.Empty(Losses(run, uncertain: true));
         Assert.False((bool)JsonNode.Parse(run.Output)!["access"]!["incomplete"]!);
+    }
+
+    [Theory, MemberData(nameof(Rollbacks))]
+    public async Task Every_branch_of_several_rollbacks_is_read(bool namesArchive, bool compacts, int restored)
+    {
+        Write(_live, [.. Names("in-0 in-1 in-2 kept").Select(name => Put(Tokens, name, Writer))]);
+        List<(BackupHeader Header, string File)> saved = [];
+        int[] writes = [20, 2, 8];
+        for (var run = 0; run < writes.Length; run++)
+        {
+            using var rows = RolledBack();
+            Write(rows, [Revoke($"in-{run}"), Put(Tokens, $"new-in-{run}", Writer)], term: 2);
+            Work(rows, compacts, writes[run]);
+            saved.Add(await SaveAsync(rows));
+        }
+
+        var (header, file) = saved[restored];
+        await (namesArchive ? RestoreAsync("archive", $"--to-revision={header.Revision}") : RestoreAsync(file));
+
+        Assert.Equal(["kept", $"new-in-{restored}"], Restored(Tokens).Keys);
+    }
+
+    [Fact]
+    public async Task Branches_that_part_after_the_target_are_both_read()
+    {
+        Write(_live, [.. Names("in-0 in-1 kept").Select(name => Put(Tokens, name, Writer))]);
+        var (_, target) = await SaveAsync(_live);
+        for (var run = 0; run < 2; run++)
+        {
+            using var rows = RolledBack();
+            var (full, _) = await SaveAsync(rows);
+            Write(rows, [Revoke($"in-{run}")], term: 2);
+            Work(rows, compacts: false);
+            await SaveAsync(rows, since: full.Revision);
+        }
+
+        await RestoreAsync(target);
+
+        Assert.Equal(["kept"], Restored(Tokens).Keys);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Successor_of_a_rolled_back_cluster_is_not_one_of_its_lost_branch(bool restoresLost)
+    {
+        Write(_live, [.. Names("in-branch in-lost kept").Select(name => Put(Tokens, name, Writer))]);
+        using var branch = RolledBack();
+        Write(_live, Revoke("in-lost"));
+        Work(_live, compacts: true, writes: restoresLost ? 10 : 1);
+        Write(branch, [Revoke("in-branch")], term: 2);
+        Work(branch, compacts: true);
+        var (_, ofBranch) = await SaveAsync(branch);
+        using var successor = await CopyAsync(ofBranch);
+        File.Delete(_folder.Sub(ofBranch));
+        var (_, ofLost) = await SaveAsync(_live);
+        var (_, ofSuccessor) = await SaveAsync(successor.Rows, successor.Header);
+
+        await RestoreAsync(restoresLost ? ofLost : ofSuccessor);
+
+        Assert.Equal(["kept"], Restored(Tokens).Keys);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Right_that_was_given_anew_is_kept_or_reported_as_uncertain(bool compacts)
+    {
+        Write(_live, [.. Names("given made-again untouched").Select(name => Put(Tokens, name, Writer))]);
+        using var copy = await CopyAsync((await SaveAsync(_live)).File);
+        Write(copy.Rows, Put(Tokens, "given", Reader), Revoke("made-again"), Put(Tokens, "untouched", Reader));
+        await SaveAsync(copy.Rows, copy.Header);
+        Write(_live, Put(Tokens, "given", Reader), Revoke("made-again"));
+        Write(_live, Put(Tokens, "given", Writer), Put(Tokens, "made-again", Rotated));
+        Work(_live, compacts);
+
+        var run = await RestoreAsync((await SaveAsync(_live)).File, "--json");
+
+        Assert.Equal(compacts ? ["given", "made-again"] : [], Losses(run, uncertain: true));
+        Assert.Equal(["untouched"], Losses(run, uncertain: false));
     }
 
     [Theory, InlineData(false), InlineData(true)]
@@ -112,6 +193,22 @@ public sealed partial class RestoredAccessTests
         Assert.DoesNotContain(left, user => user.MatchesSecret("secret") || user.MatchesSecret("new"));
     }
 
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task User_that_is_stored_like_a_token_keeps_its_role(bool hasEtcdClients)
+    {
+        var header = BackupFiles.Header with { EtcdClients = hasEtcdClients };
+        Write(_live, Put(Tokens, "root", Admin));
+        var (_, target) = await SaveAsync(_live, header);
+        Write(_live, Put(Tokens, "root", (TokenRow.Read(Rotated) with { Right = Right.Admin }).ToJson()));
+        await SaveAsync(_live, header);
+
+        await RestoreAsync(target);
+
+        var left = Restored(Tokens).Values.Select(row => TokenRow.Read(row)).ToList();
+        Assert.Equal(hasEtcdClients ? [Right.Admin] : [], left.Select(user => user.Right));
+        Assert.DoesNotContain(left, user => user.MatchesSecret("secret") || user.MatchesSecret("new"));
+    }
+
     [Fact]
     public async Task Backup_of_any_name_beside_the_named_one_is_read()
     {
@@ -140,5 +237,13 @@ public sealed partial class RestoredAccessTests
 
         Assert.True((bool)access["incomplete"]!);
         Assert.Equal("1970-01-01T00:00:00.000Z", (string?)access["knownUpTo"]![1]!["time"]);
+    }
+
+    /// <summary>Opens a copy of the live rows, as they are now.</summary>
+    private RowStore RolledBack()
+    {
+        var folder = _folder.Sub($"{Guid.NewGuid():n}");
+        _live.Checkpoint(folder);
+        return RowStore.Open(folder);
     }
 }

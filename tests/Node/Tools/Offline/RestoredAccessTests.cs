@@ -507,8 +507,10 @@ public sealed partial class RestoredAccessTests : IDisposable
     )
     {
         var file = _folder.Sub($"{Guid.NewGuid():n}");
+        using var rows = store.Read();
         of = of with
         {
+            LastTimelines = _savesTimelines ? BackupHeader.LastTimelinesOf(rows) : default,
             CreatedAt = of == BackupFiles.Header ? UnixTime.FromMicroseconds(store.Applied.Time) : of.CreatedAt,
         };
         var header = since is null

@@ -27,6 +27,9 @@ internal sealed record BackupHeader
     /// <summary>The oldest state version that a header records.</summary>
     public const int FirstRecordedStateVersion = 5;
 
+    /// <summary>A restore compares files that are near each other, and every segment pays for a longer list.</summary>
+    private const int MaxTimelines = 8;
+
     /// <summary><see cref="Full"/>, <see cref="Increment"/> or <see cref="Segment"/>.</summary>
     public required string Kind { get; init; }
 
@@ -51,6 +54,17 @@ internal sealed record BackupHeader
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Branch { get; init; }
+
+    /// <summary>
+    /// The node's last timelines, oldest first; the default if it had none. They show whether two files are of one
+    /// branch, even if no node has noticed a fork. They may continue beyond <see cref="Revision"/>.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public ImmutableArray<Timeline> LastTimelines { get; init; }
+
+    /// <summary>What <see cref="LastTimelines"/> says of this backup's revisions.</summary>
+    [JsonIgnore]
+    public Timelines Timelines => new(LastTimelines.IsDefault ? [] : LastTimelines, Revision);
 
     /// <summary>
     /// The time of the cluster's first write, in microseconds since 1970; 0 if it is unknown. It identifies the history
@@ -203,6 +217,10 @@ internal sealed record BackupHeader
         Index == other.Index
             ? !Supersedes.IsDefault && Supersedes.Contains(other.CreatedAt.ToUnixTimeMilliseconds())
             : Index > other.Index;
+
+    /// <summary>The value of <see cref="LastTimelines"/> for some rows.</summary>
+    public static ImmutableArray<Timeline> LastTimelinesOf(IRowReader rows) =>
+        rows.Timelines.Listed is [_, ..] listed ? listed[Math.Max(0, listed.Length - MaxTimelines)..] : default;
 
     /// <summary>Returns the header with a position filled in.</summary>
     public BackupHeader At(in AppliedPosition position, long oldestRevision) =>

@@ -369,6 +369,7 @@ public sealed class BackupSource(
             Epoch = history.Epoch,
             HistoryId = FinalHistoryId,
             Branch = Branch,
+            LastTimelines = BackupHeader.LastTimelinesOf(rows),
             FirstWriteTime = status.FirstWriteTime,
             Supersedes = kind == BackupHeader.Segment ? default : Supersedes,
             Node = options.Node,

@@ -9,7 +9,11 @@ namespace RaftCluster.Node.Features.Backups;
 /// <param name="Time">A time by which the change was made, in microseconds since 1970.</param>
 /// <param name="Created">The revision that created the row.</param>
 /// <param name="Value">Null if it was deleted.</param>
-internal sealed record SystemChange(long Revision, long Time, string Table, byte[] Key, long Created, byte[]? Value);
+internal sealed record SystemChange(long Revision, long Time, string Table, byte[] Key, long Created, byte[]? Value)
+{
+    /// <summary>Whether it was found in later rows, so that it may have been made long before its time.</summary>
+    public bool MayBeEarlier { get; init; }
+}
 
 /// <summary>
 /// Applies an incremental backup to a store during a restore, or only checks that it is complete. Its records are

@@ -162,6 +162,18 @@ public sealed class OtherHistoryTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Second_rollback_begins_another_branch_than_the_first()
+    {
+        await using var third = await CreateAsync();
+        await BackUpAsync(_earlier, _plain, rows: 5);
+        await BackUpAsync(_later, _plain, rows: 3);
+        await BackUpAsync(third, _plain, rows: 1);
+        var history = $"--history={third.Node.Backups.Owner.History}-branch-{third.Node.Backups.Branch}";
+
+        (await VerifyAsync(history)).Reaches(third.Node.Store.Applied);
+    }
+
+    [Fact]
     public async Task Node_without_a_journal_adopts_the_files_of_its_history()
     {
         var files = await BackUpAsync(_earlier, _plain, rows: 1);

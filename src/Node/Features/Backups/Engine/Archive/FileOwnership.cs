@@ -114,7 +114,7 @@ internal sealed partial class FileOwnership(
 
         // 4. If there are foreign files, refuse the store, or label the next files so that a restore tells them apart.
         // Then write the marker if that is due.
-        KeepApartFrom(lookalikes.FindLast(file => VerdictOf(file) == FileVerdict.Foreign));
+        KeepApartFrom(lookalikes.FindLast(file => VerdictOf(file) == FileVerdict.Foreign), files);
         if (mustWriteMarker && !_hasMarker)
         {
             await store.WriteMarkerAsync(_owner.History, ownMarker, token);
@@ -290,17 +290,28 @@ internal sealed partial class FileOwnership(
     /// plain folder, the next files get a branch name in their headers, by which a restore tells them apart.
     /// </summary>
     /// <param name="foreign">The newest foreign file that looks like this node's; null for none.</param>
-    private void KeepApartFrom(ArchivedFile? foreign)
+    private void KeepApartFrom(ArchivedFile? foreign, List<ArchivedFile> files)
     {
         if (foreign is not null && schedule.IsExclusive)
         {
             throw Refuse(foreign);
         }
 
-        // The name is derived from the foreign file's, so it is the same after a restart.
-        source.Branch = foreign is null
-            ? null
-            : Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(foreign.Name)).AsSpan(0, 4));
+        // The name is derived from the foreign file's, so it is the same after a restart. After a second rollback, the
+        // branch of the first one has that name already.
+        var name = foreign is null ? null : NameFrom(foreign.Name);
+        while (
+            name is not null
+            && files.Exists(file => file.HistoryId == HistoryIds.OfBranch(name) && !IsOfThisHistory(file))
+        )
+        {
+            name = NameFrom(name);
+        }
+
+        source.Branch = name;
+
+        static string NameFrom(string text) =>
+            Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(text)).AsSpan(0, 4));
     }
 
     private IOException Refuse(ArchivedFile foreign)
