@@ -153,7 +153,10 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var stateVersion = access?.Store(last.StateVersion) ?? last.StateVersion;
         var identity = NewIdentity(protection);
         var historyId = last.HistoryId == last.ClusterId ? null : last.HistoryId;
-        var fork = new Fork(parent, position.Revision, access?.Known ?? [], historyId);
+        var fork = new Fork(parent, position.Revision, access?.Known ?? [], historyId)
+        {
+            Timelines = Branch.Of(chain.Timelines.Values).RecordUpTo(position.Revision),
+        };
         var start = RecordFork(rowsFolder, identity, fork, access);
 
         // 4. Keep the new cluster from repeating the old one's numbers. Fences and lease ids derive from revisions: if

@@ -70,7 +70,7 @@ internal sealed class LaterBackups(
         var all = files
             .Where(file => file.Incarnation == own || Counts(file))
             .GroupBy(file => (file.Incarnation, file.HistoryId))
-            .SelectMany(named => lineage?.BranchOf(rows!, named.Key.Incarnation).Separate(named) ?? named)
+            .SelectMany(named => lineage?.BranchOf(rows!, named.Key.Incarnation).Separate([.. named]) ?? named)
             .Select(file => file.Incarnation == own && Contradicts(file) ? file with { Branch = Unnamed } : file)
             .ToLookup(file => file.Incarnation);
         List<(string?, List<LaterFile>)> found =

@@ -36,9 +36,15 @@ internal sealed class Lineage
     public Lineage(IRowReader rows, BackupChain restored)
     {
         // The rows list only the timelines of their full backup.
-        var headers = restored.Backups.Select(file => file.Header).Append(restored.Last).ToList();
-        var ofFull = rows.Timelines with { Revision = headers[0].IsIncrement ? 0 : headers[0].Revision };
-        _branch = Branch.Of(headers.Select(header => header.Timelines).Append(ofFull));
+        var listedUpTo = restored.Backups is [{ Header: { IsIncrement: false } full }, ..] ? full.Revision : 0;
+        _branch = Branch.Of([
+            rows.Timelines with
+            {
+                Revision = listedUpTo,
+            },
+            .. restored.Timelines.Values,
+            restored.Last.Timelines,
+        ]);
 
         var incarnation = LaterFile.IncarnationOf(restored.Last);
         _known[incarnation] = rows.Position.Revision;
@@ -105,10 +111,13 @@ internal sealed class Lineage
             .FirstOrDefault();
 
     /// <summary>What the restored rows show of the branch that an incarnation's name stands for.</summary>
-    public Branch BranchOf(IRowReader own, string incarnation) =>
-        incarnation == _ancestors[0]
-            ? _branch
-            : Branch.OfStarts(own.Timelines, upTo: FindForkFrom(own, incarnation)?.Revision ?? 0);
+    public Branch BranchOf(IRowReader own, string incarnation)
+    {
+        var fork = ForksOf(own, _ancestors[0]).FirstOrDefault(one => one.Fork.Parent == incarnation).Fork;
+        return incarnation == _ancestors[0] ? _branch
+            : fork is null ? new Branch([])
+            : Branch.Before(fork, own);
+    }
 
     /// <summary>
     /// Finds the newest recorded start that another incarnation descends from, and whose revocations the restored rows
@@ -121,7 +130,7 @@ internal sealed class Lineage
         foreach (var (child, fork) in ForksOf(other, incarnation).TakeWhile(one => !HasHistoryOf(one.Incarnation)))
         {
             // A record names its parent, but not the branch that a rollback has left it in.
-            if (BranchOf(own, fork.Parent).Contradicts(Branch.OfStarts(other.Timelines, fork.Revision)))
+            if (BranchOf(own, fork.Parent).Contradicts(Branch.Before(fork, other)))
             {
                 return null;
             }
@@ -206,7 +215,11 @@ internal sealed class Lineage
 /// <param name="Revision">The last revision that it has from its parent.</param>
 /// <param name="Known">For each incarnation, the revision up to which the restore has repeated its revocations.</param>
 /// <param name="HistoryId">The parent's <c>BackupHeader.HistoryId</c>; null if it had drawn none.</param>
-internal sealed record Fork(string Parent, long Revision, Dictionary<string, long> Known, string? HistoryId = null);
+internal sealed record Fork(string Parent, long Revision, Dictionary<string, long> Known, string? HistoryId = null)
+{
+    /// <summary>The parent's last timelines, which show the branch that it was on; null if they are not known.</summary>
+    public TimelineSpan[]? Timelines { get; init; }
+}
 
 /// <summary>A fork from which on another incarnation's changes are news.</summary>
 /// <param name="Rows">The rows that have its record.</param>

@@ -427,7 +427,10 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         using var view = rows.Read();
         var parent = IncarnationOf(chosen.Identity!);
         var historyId = chosen.Members?.Nonce > 0 ? $"{HistoryIdOf(chosen):x16}" : null;
-        var fork = new Fork(parent, trial.BeforeSkips, Known: new() { [parent] = view.Position.Revision }, historyId);
+        var fork = new Fork(parent, trial.BeforeSkips, Known: new() { [parent] = view.Position.Revision }, historyId)
+        {
+            Timelines = Branch.Of(view.Timelines).RecordUpTo(trial.BeforeSkips),
+        };
         return Lineage.Record(IncarnationOf(identity), fork, InheritedAccess.Of(view, fork));
     }
 

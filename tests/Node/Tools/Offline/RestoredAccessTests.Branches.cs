@@ -110,6 +110,43 @@ public sealed partial class RestoredAccessTests
     }
 
     [Theory, InlineData(false), InlineData(true)]
+    public async Task Successor_knows_the_branch_of_the_changes_that_it_replayed(bool restoresLost)
+    {
+        Write(_live, [.. Names("in-branch in-lost kept").Select(name => Put(Tokens, name, Writer))]);
+        var (common, full) = await SaveAsync(_live);
+        using var branch = RolledBack();
+        Write(branch, [Revoke("in-branch")], term: 2);
+        Work(branch, compacts: false);
+        var (_, increment) = await SaveAsync(branch, since: common.Revision);
+        using var successor = await CopyAsync(full, _folder.Sub(increment));
+        File.Delete(_folder.Sub(increment));
+        Write(_live, [Revoke("in-lost")], term: 2);
+        Work(_live, compacts: false, writes: restoresLost ? 10 : 1);
+        var (_, ofLost) = await SaveAsync(_live);
+        var (_, ofSuccessor) = await SaveAsync(successor.Rows, successor.Header);
+
+        await RestoreAsync(restoresLost ? ofLost : ofSuccessor);
+
+        Assert.Equal(["kept"], Restored(Tokens).Keys);
+    }
+
+    [Fact]
+    public async Task Branch_with_only_an_increment_builds_on_the_common_backup()
+    {
+        Write(_live, [.. Names("kept leaked rotated").Select(name => Put(Tokens, name, Writer))]);
+        var (common, _) = await SaveAsync(_live);
+        using var branch = RolledBack();
+        Write(_live, [Revoke("leaked"), Put(Tokens, "rotated", Reader)], term: 2);
+        await SaveAsync(_live, since: common.Revision);
+        Write(branch, [Put(Tokens, "rotated", Rotated)], term: 2);
+
+        var run = await RestoreAsync((await SaveAsync(branch)).File, "--json");
+
+        Assert.Equal(["kept", "rotated"], Restored(Tokens).Keys);
+        Assert.False((bool)JsonNode.Parse(run.Output)!["access"]!["incomplete"]!);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
     public async Task Right_that_was_given_anew_is_kept_or_reported_as_uncertain(bool compacts)
     {
         Write(_live, [.. Names("given made-again untouched").Select(name => Put(Tokens, name, Writer))]);

@@ -44,6 +44,9 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
     /// </summary>
     public List<ChainFile> Backups { get; } = [];
 
+    /// <summary>The timelines of the files that were read. Of those that end in one timeline, it has the last.</summary>
+    public Dictionary<ulong, Timelines> Timelines { get; } = [];
+
     public int Segments { get; private set; }
 
     /// <summary>The header of the last file that was named, or else of the last that was read.</summary>
@@ -215,6 +218,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
                 CheckHistoryId(new ChainFile(input, reader.Header));
                 _reader = reader;
                 _lastRead = reader.Header;
+                Timelines[_lastRead.Timelines.Last.Id] = _lastRead.Timelines;
                 if (reader.Header.IsSegment)
                 {
                     Segments++;
