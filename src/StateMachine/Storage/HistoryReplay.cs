@@ -227,6 +227,20 @@ public sealed class HistoryReplay : IDisposable
         Commit(Position);
     }
 
+    /// <summary>Lists those of the other store's timelines that have begun within the replayed revisions.</summary>
+    /// <exception cref="StorageException">The disk failed.</exception>
+    public void AddTimelines(Timelines other)
+    {
+        var listed = _instance.Changes.Timelines;
+        var after = listed is [.., var last] ? last.First : 0;
+        var added = other.Listed.Where(timeline => timeline.First > after && timeline.First <= Position.Revision);
+        if (added.Any())
+        {
+            _instance.Changes.Timelines = [.. listed.Concat(added).TakeLast(Timelines.MaxCount)];
+            Commit(Position);
+        }
+    }
+
     /// <summary>Makes all that was replayed durable.</summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void Flush() => _instance.Database.Flush();

@@ -36,7 +36,7 @@ internal sealed class Branch
 
     /// <summary>The branch of a parent from which some rows descend.</summary>
     /// <remarks>
-    /// The rows show only where timelines begin, because a restore lists none for the changes that it replays.
+    /// The rows show only where timelines begin, because a restore lists only those that its files' headers have.
     /// </remarks>
     public static Branch Before(Fork fork, IRowReader rows) =>
         new(

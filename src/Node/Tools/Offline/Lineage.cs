@@ -35,7 +35,7 @@ internal sealed class Lineage
     /// <param name="restored">The files that they come from.</param>
     public Lineage(IRowReader rows, BackupChain restored)
     {
-        // The rows list only the timelines of their full backup.
+        // The rows are certain to list all timelines only up to their full backup.
         var listedUpTo = restored.Backups is [{ Header: { IsIncrement: false } full }, ..] ? full.Revision : 0;
         _branch = Branch.Of([
             rows.Timelines with

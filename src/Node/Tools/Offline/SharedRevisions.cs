@@ -113,7 +113,7 @@ internal sealed class SharedRevisions(long limit)
 
     /// <summary>Timelines outlast the change log, and each incarnation begins its own with its first write.</summary>
     /// <remarks>
-    /// A missing timeline proves nothing, because a restore lists none for the segments that it replays.
+    /// A missing timeline proves nothing, because a restore lists only those that its files' headers have.
     /// </remarks>
     private void CompareTimelines(IncarnationRows one, IncarnationRows other)
     {

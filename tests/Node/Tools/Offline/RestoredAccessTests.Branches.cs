@@ -146,6 +146,23 @@ public sealed partial class RestoredAccessTests
         Assert.False((bool)JsonNode.Parse(run.Output)!["access"]!["incomplete"]!);
     }
 
+    [Fact]
+    public async Task Token_that_a_replayed_branch_has_created_is_kept()
+    {
+        Write(_live, Put(Tokens, "kept", Writer));
+        var (common, full) = await SaveAsync(_live);
+        using var branch = RolledBack();
+        Write(_live, [Put(Tokens, "new-in-other", Writer)], term: 2);
+        Work(_live, compacts: false);
+        await SaveAsync(_live, since: common.Revision);
+        Write(branch, [Put(Tokens, "new", Writer)], term: 2);
+        var (_, increment) = await SaveAsync(branch, since: common.Revision);
+
+        await RestoreAsync(full, _folder.Sub(increment));
+
+        Assert.Equal(["kept", "new"], Restored(Tokens).Keys);
+    }
+
     [Theory, InlineData(false), InlineData(true)]
     public async Task Right_that_was_given_anew_is_kept_or_reported_as_uncertain(bool compacts)
     {

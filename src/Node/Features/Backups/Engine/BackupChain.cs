@@ -344,6 +344,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         try
         {
             new IncrementReplay(reader, store, target).Run();
+            store.AddTimelines(reader.Header.Timelines);
         }
         catch (HistoryMismatchException other)
         {
