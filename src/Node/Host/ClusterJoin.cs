@@ -31,12 +31,20 @@ internal static class ClusterJoin
         // Until it has joined, this server reports that the node is alive, so that no supervisor kills it.
         using var statusServer = new JoinStatusServer(options, time);
         var rejecting = new HashSet<Uri>();
+
+        // This node may replace a member that has died so recently that the leader still takes it for alive. The leader
+        // notices within two election timeouts, and this waits twice as long.
+        var patience = options.ReplaceDeadVoters is null ? TimeSpan.Zero : options.ElectionTimeout * 4;
+        var began = time.GetTimestamp();
         for (var (round, pause) = (0, _firstPause); ; round++, pause = Backoff.Next(pause, _maxPause))
         {
+            var isEarly = time.GetElapsedTime(began) < patience;
             switch (await JoinAnyAsync(client, options, round, rejecting, stop))
             {
                 case MembersReply.Done { Members: var members } when IsSettled(members, options):
                     return StoreMembership(options, folder, members);
+                case MembersReply.Rejected { Code: "member-exists" or "address-taken" } when isEarly:
+                    break;
                 case MembersReply.Rejected rejected:
                     return FaultOf(rejected, options);
                 case MembersReply.Retryable retry:

@@ -3,6 +3,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 
@@ -84,6 +85,51 @@ public sealed class ClusterJoinTests
             wasAsked |= change is MemberChange.Add;
             return new MembershipResponse.Rejected(MembershipRejection.WouldLoseQuorum, "no room");
         };
+
+        var fault = await JoinAsync(options =>
+            options with
+            {
+                Cluster = name,
+                Join = [.. new[] { _members[0].Url, _members[2].Url }.Take(urls)],
+            }
+        );
+
+        Assert.Equal(name == "raft", wasAsked);
+        Assert.Contains(reason, fault!.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false, true, "no room")]
+    [InlineData(true, true, "no room")]
+    [InlineData(true, false, "taken")]
+    public async Task Successor_waits_until_the_leader_has_missed_a_dead_member(
+        bool hasName,
+        bool replaces,
+        string reason
+    )
+    {
+        await using var leader = await TestNode.StartAsync(_members[0], [_members[0]]);
+        leader.Consensus.Lead();
+        var taken = hasName ? MembershipRejection.MemberExists : MembershipRejection.AddressTaken;
+        var additions = 0;
+        leader.Consensus.AnswerToChange = change =>
+            change is MemberChange.Add && ++additions > 1
+                ? new MembershipResponse.Rejected(MembershipRejection.WouldLoseQuorum, "no room")
+                : new MembershipResponse.Rejected(taken, "taken");
+
+        var fault = await JoinAsync(options =>
+            options with
+            {
+                ReplaceDeadVoters = replaces ? TimeSpan.FromMinutes(10) : null,
+                ElectionTimeout = TimeSpan.FromMinutes(1),
+            }
+        );
+
+        Assert.Contains(reason, fault!.Message, StringComparison.Ordinal);
+    }
+
+    private async Task<StartFault?> JoinAsync(Func<NodeOptions, NodeOptions> change)
+    {
         using var directory = new TemporaryFolder();
         Assert.Null(DataFolder.Open(directory.Path, out var opened));
         using var folder = opened!;
@@ -94,21 +140,17 @@ public sealed class ClusterJoinTests
             Http = _members[1].Url,
             Peer = _members[1].Peer,
             Members = [],
-            Cluster = name,
             ClusterId = TestNode.ClusterId,
-            Join = [.. new[] { _members[0].Url, _members[2].Url }.Take(urls)],
+            Join = [_members[0].Url],
         };
 
-        var fault = await ClusterJoin.RunAsync(
-            options,
+        return await ClusterJoin.RunAsync(
+            change(options),
             folder,
             TimeProvider.System,
             new LogLines(),
             TestContext.Current.CancellationToken
         );
-
-        Assert.Equal(name == "raft", wasAsked);
-        Assert.Contains(reason, fault!.Message, StringComparison.Ordinal);
     }
 
     private Task<Uri?> FindAsync(Member self, LogLines log, params (string, string)[] specified) =>
