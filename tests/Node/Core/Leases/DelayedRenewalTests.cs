@@ -42,7 +42,9 @@ public sealed class DelayedRenewalTests
         await using var node = await TestNode.LeaderAsync(time: time);
         var granted = await node.SendAsync("PUT", "/v1/locks/job?owner=me&ttl=2s", null, "Idempotency-Key: first");
         var lease = granted.Json.GetProperty("lease").GetInt64();
-        await node.SendAsync("GET", $"/v1/leases/{lease}");
+
+        // A request that came before this would pause on the fake clock.
+        await Eventually.HoldsAsync("the leases are loaded", () => node.Leases.LoadedTerm > 0);
         node.Consensus.Proposing = _ =>
         {
             node.Consensus.Proposing = null;

@@ -45,6 +45,14 @@ public sealed class ClusterSurveyTests
         await leader.StopAsync();
         follower.Consensus.LoseLeader();
 
+        // A process that another test is starting can hold a copy of the closed socket for a moment.
+        await Eventually.HoldsAsync(
+            "the port is closed",
+            async () =>
+                Text(Nodes(await follower.GetAsync("/v1/cluster/nodes"))[0], "failure")!
+                    .Contains("refused", StringComparison.OrdinalIgnoreCase)
+        );
+
         var answer = await follower.GetAsync("/v1/cluster/nodes");
 
         var away = Nodes(answer)[0];
