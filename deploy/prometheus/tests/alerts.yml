@@ -706,6 +706,64 @@ tests:
       - eval_time: 10m
         alertname: RaftClusterDiverged
         exp_alerts: []
+  # Nodes are scraped at different times, so after a change of leader both the old and the new one seem to lead.
+  - name: RaftClusterDiverged stays quiet after a change of leader
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_state_check_hash{job="raftcluster",instance="n1:8001"}'
+        values: '9x200'
+      - series: 'raftcluster_state_check_hash{job="raftcluster",instance="n2:8001"}'
+        values: '7x200'
+      - series: 'raftcluster_state_check_hash{job="raftcluster",instance="n3:8001"}'
+        values: '7x200'
+      - series: 'raftcluster_state_check_index{job="raftcluster",instance="n1:8001"}'
+        values: '1024x200'
+      - series: 'raftcluster_state_check_index{job="raftcluster",instance="n2:8001"}'
+        values: '2048x200'
+      - series: 'raftcluster_state_check_index{job="raftcluster",instance="n3:8001"}'
+        values: '2048x200'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n1:8001"}'
+        values: '1x200'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n2:8001"}'
+        values: '1x200'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n3:8001"}'
+        values: '0x200'
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RaftClusterDiverged
+        exp_alerts: []
+  - name: RaftClusterDiverged fires after a change of leader
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_state_check_hash{job="raftcluster",instance="n1:8001"}'
+        values: '9x200'
+      - series: 'raftcluster_state_check_hash{job="raftcluster",instance="n2:8001"}'
+        values: '7x200'
+      - series: 'raftcluster_state_check_hash{job="raftcluster",instance="n3:8001"}'
+        values: '9x200'
+      - series: 'raftcluster_state_check_index{job="raftcluster",instance="n1:8001"}'
+        values: '1024x200'
+      - series: 'raftcluster_state_check_index{job="raftcluster",instance="n2:8001"}'
+        values: '2048x200'
+      - series: 'raftcluster_state_check_index{job="raftcluster",instance="n3:8001"}'
+        values: '2048x200'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n1:8001"}'
+        values: '1x200'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n2:8001"}'
+        values: '1x200'
+      - series: 'raftcluster_is_leader{job="raftcluster",instance="n3:8001"}'
+        values: '0x200'
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RaftClusterDiverged
+        exp_alerts:
+          - exp_labels:
+              severity: critical
+              job: 'raftcluster'
+              instance: 'n3:8001'
+            exp_annotations:
+              summary: 'n3:8001 has diverged: its rows differ from those of the leader at the same log index'
+              runbook: docs/runbooks/RaftClusterDiverged.md
   - name: RaftClusterNotCompared fires
     interval: 1m
     input_series:

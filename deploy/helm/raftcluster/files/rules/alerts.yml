@@ -188,7 +188,7 @@ groups:
           summary: 'free disk space on {{ $labels.instance }} will be below the reserve in four hours'
           runbook: docs/runbooks/RaftClusterDiskFilling.md
       - alert: RaftClusterDiverged
-        expr: 'raftcluster_state_check_hash != on (job) group_left () max by (job) (raftcluster_state_check_hash and on (job, instance) raftcluster_is_leader == 1) and on (job, instance) raftcluster_state_check_index == on (job) group_left () max by (job) (raftcluster_state_check_index and on (job, instance) raftcluster_is_leader == 1)'
+        expr: 'raftcluster_state_check_hash != on (job) group_left () max by (job) (raftcluster_state_check_hash and on (job, instance) topk by (job) (1, raftcluster_state_check_index and on (job, instance) raftcluster_is_leader == 1)) and on (job, instance) raftcluster_state_check_index == on (job) group_left () max by (job) (raftcluster_state_check_index and on (job, instance) raftcluster_is_leader == 1)'
         for: 0s
         labels:
           severity: critical
