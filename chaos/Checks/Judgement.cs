@@ -211,6 +211,7 @@ internal sealed record Judgement(
                 samples.Count(AlertCheck.IsQuiet),
                 AlertCheck.False(samples, unjudged.Add)
             );
+            Check("no alert reports diverged rows", samples.Count, AlertCheck.Divergences(samples));
             if (history.End is null)
             {
                 unjudged.AddRange(samples.SelectMany(sample => sample.Violations ?? []));

@@ -9,6 +9,9 @@ internal static class AlertCheck
     /// <summary>A workload leaves conflicts open on purpose, so this alert is right at any time.</summary>
     private const string OpenConflicts = "RaftClusterConflictsOpen";
 
+    /// <summary>No fault may make the rows of two nodes differ, so this alert is wrong at any time.</summary>
+    private const string Diverged = "RaftClusterDiverged";
+
     /// <summary>The faults that are held for longer than their rules wait.</summary>
     public static readonly IReadOnlyList<(string Fault, double Minutes, string[] Alerts)> Lasting =
     [
@@ -47,6 +50,17 @@ internal static class AlertCheck
             "no alert without a fault",
             $"one from {fired.First():0} to {fired.Last():0} s"
         );
+
+    public static IEnumerable<Violation> Divergences(IEnumerable<SampleRecord> samples) =>
+        samples
+            .Where(sample => sample.Alerts?.Contains(Diverged) == true)
+            .Take(1)
+            .Select(first => new Violation(
+                Promise.AlertsAreAccurate,
+                Diverged,
+                "that no fault fires it",
+                $"it at {first.At / 1e6:0} s"
+            ));
 
     public static bool IsQuiet(SampleRecord sample) => sample.Period is SoakPeriod.Baseline or SoakPeriod.Quiet;
 

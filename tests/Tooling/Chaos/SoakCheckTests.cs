@@ -167,6 +167,14 @@ public sealed partial class SoakCheckTests
         Assert.Equal(verdict, Judge().Verdict);
     }
 
+    [Fact]
+    public void Alert_of_diverged_rows_is_reported_during_faults_too()
+    {
+        Change(40, 41, sample => sample with { Alerts = ["RaftClusterDiverged"] });
+
+        Assert.Equal(["RaftClusterDiverged"], Violated());
+    }
+
     [Theory, InlineData(8, 22), InlineData(80, 90)]
     public void Unresponsive_Prometheus_is_inconclusive(int from, int to)
     {
