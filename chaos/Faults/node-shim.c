@@ -49,6 +49,33 @@ int gettimeofday(struct timeval *restrict now, void *restrict zone)
     return result;
 }
 
+typedef int (*timed_wait)(pthread_cond_t *, pthread_mutex_t *, const struct timespec *);
+static timed_wait real_timed_wait;
+
+/* The kernel ends a wait by the real clock. With a deadline from a clock that is behind, RocksDB's timer would spin. */
+int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *mutex, const struct timespec *deadline)
+{
+    if (real_timed_wait == NULL)
+    {
+        /* On x64, dlsym of a glibc before 2.36 finds an older function of this name, for other conditions. */
+        void *found = dlvsym(RTLD_NEXT, "pthread_cond_timedwait", "GLIBC_2.3.2");
+        real_timed_wait = (timed_wait)(found != NULL ? found : dlsym(RTLD_NEXT, "pthread_cond_timedwait"));
+    }
+
+    /* A condition does not reveal its clock. The monotonic one counts from the boot, so it stays below ten years. */
+    if (offset == NULL || *offset == 0 || deadline->tv_sec < 10 * 365 * 86400)
+    {
+        return real_timed_wait(condition, mutex, deadline);
+    }
+
+    int64_t shift = *offset, nanoseconds = deadline->tv_nsec - shift % 1000000000 + 1000000000;
+    struct timespec real = {
+        deadline->tv_sec - shift / 1000000000 - 1 + nanoseconds / 1000000000,
+        nanoseconds % 1000000000,
+    };
+    return real_timed_wait(condition, mutex, &real);
+}
+
 /* The ports of other nodes, and the harness's doors to them: one of a pair after the other. */
 static uint16_t routes[64];
 static int route_count;

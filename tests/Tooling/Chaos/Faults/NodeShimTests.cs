@@ -4,7 +4,7 @@ using RaftCluster.Chaos.Faults;
 
 namespace RaftCluster.Tests.Chaos.Faults;
 
-/// <summary>The library that is loaded into nodes, in a process that does nothing but write, sync and rename.</summary>
+/// <summary>The library that is loaded into nodes, in a process that only writes files, or waits.</summary>
 public sealed class NodeShimTests : IDisposable
 {
     private const int Killed = 128 + 9;
@@ -40,6 +40,36 @@ public sealed class NodeShimTests : IDisposable
             fsync(folder);
             write(file, "d", 1);
             puts("done");
+            return 0;
+        }
+        """;
+
+    /// <summary>Waits for a deadline of one clock, and says whether that clock has reached it.</summary>
+    private const string Waiter = """
+        #include <pthread.h>
+        #include <stdio.h>
+        #include <string.h>
+        #include <time.h>
+        #include <unistd.h>
+
+        int main(int count, char **arguments)
+        {
+            clockid_t clock = strcmp(arguments[1], "wall") == 0 ? CLOCK_REALTIME : CLOCK_MONOTONIC;
+            pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+            pthread_condattr_t attributes;
+            pthread_cond_t condition;
+            struct timespec deadline, now;
+            alarm(600);
+            pthread_condattr_init(&attributes);
+            pthread_condattr_setclock(&attributes, clock);
+            pthread_cond_init(&condition, &attributes);
+            clock_gettime(clock, &deadline);
+            deadline.tv_sec++;
+            deadline.tv_nsec = 0;
+            pthread_mutex_lock(&mutex);
+            while (pthread_cond_timedwait(&condition, &mutex, &deadline) == 0);
+            clock_gettime(clock, &now);
+            puts(now.tv_sec < deadline.tv_sec ? "early" : "due");
             return 0;
         }
         """;
@@ -141,18 +171,32 @@ public sealed class NodeShimTests : IDisposable
         Assert.Equal(4, NodeShim.SlowedSyncs(_folder, Node));
     }
 
-    private async Task<IReadOnlyDictionary<string, string>> PrepareAsync()
+    [Theory]
+    [InlineData("wall", -86_400.7)]
+    [InlineData("wall", 86_400.7)]
+    [InlineData("monotonic", -86_400.7)]
+    [InlineData("monotonic", 86_400.7)]
+    public async Task Timed_wait_ends_at_its_deadline_under_a_wrong_clock(string clock, double seconds)
+    {
+        var environment = await PrepareAsync(Waiter);
+        await NodeShim.SetClockAsync(_folder, Node, TimeSpan.FromSeconds(seconds));
+
+        Assert.Equal((0, "due"), await RunAsync(environment, clock));
+    }
+
+    private async Task<IReadOnlyDictionary<string, string>> PrepareAsync(string program = Program)
     {
         Directory.CreateDirectory(Path.Combine(_folder, "log"));
         try
         {
             var library = await NodeShim.BuildAsync(_folder);
-            await File.WriteAllTextAsync(Path.Combine(_folder, "writer.c"), Program);
+            await File.WriteAllTextAsync(Path.Combine(_folder, "writer.c"), program);
             await Tool.RunAsync(
                 "gcc",
                 "-o",
                 Path.Combine(_folder, "writer"),
                 Path.Combine(_folder, "writer.c"),
+                "-pthread",
                 "-ldl"
             );
             return await NodeShim.PrepareAsync(_folder, library, Node);
