@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Api;
@@ -8,6 +9,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal abstract class RoutedWrite : ForwardedProposal
 {
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Result> RunAsync(RequestContext request, Deadline deadline)
     {
         Result? result = null;

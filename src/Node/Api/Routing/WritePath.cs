@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Api;
@@ -34,6 +35,7 @@ internal static class WritePath
 
         public override (int First, int Count) Parts => write.Part is { } part ? (part, 1) : default;
 
+        [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
         protected override async ValueTask<Result?> ProposeAsync(RequestContext request, Deadline deadline)
         {
             var decision = request.Variant is null
