@@ -36,8 +36,18 @@ public sealed class DashboardQueryTests : PrometheusTests
 
     private readonly Lazy<DirectoryInfo> _backups = new(() => Directory.CreateTempSubdirectory("raft-backups-"));
 
+    // Write amplification needs a flush between two scrapes, and each snapshot is one.
     private protected override string[] Options =>
-        ["--backup-folder", _backups.Value.FullName, "--archive-every", "1s", "--scrub-interval", "1s"];
+        [
+            "--backup-folder",
+            _backups.Value.FullName,
+            "--archive-every",
+            "1s",
+            "--scrub-interval",
+            "1s",
+            "--snapshot-interval",
+            "1s",
+        ];
 
     [Fact]
     public async Task Each_has_a_result_or_a_reason_for_none()
