@@ -119,6 +119,7 @@ public sealed class ContextTests : IAsyncLifetime
     [Fact]
     public async Task Certificate_of_a_flag_replaces_the_token()
     {
+        Needs.Ecdsa();
         _ = await RunAsync(ExitCodes.Ok, "cert", "ca", "--folder", _folder);
         _ = await RunAsync(ExitCodes.Ok, "cert", "client", "app", "--folder", _folder);
         var app = Path.Combine(_folder, "app");
@@ -247,6 +248,7 @@ public sealed class ContextTests : IAsyncLifetime
 
         Assert.Equal(text, await File.ReadAllTextAsync(ContextsPath, Cancellation));
         Assert.Empty((await RunAsync(ExitCodes.Ok, Words("table list -e OTHER"))).Error);
+        Needs.Ecdsa();
         Assert.Empty((await RunAsync(ExitCodes.Ok, "cert", "ca", "--folder", Path.Combine(_folder, "certs"))).Error);
     }
 

@@ -102,12 +102,17 @@ public sealed class DashboardQueryTests : PrometheusTests
     private async Task WorkAsync(CancellationToken stop)
     {
         var clients = Cluster.Nodes.Select(node => node.Client).ToList();
+
+        // The flushed bytes are counted in steps of a MiB, so the values are large and hard to compress.
+        var bytes = new byte[6_000];
+        new Random(1).NextBytes(bytes);
+        var value = Convert.ToBase64String(bytes);
         for (var at = 0; !stop.IsCancellationRequested; at++)
         {
             var client = clients[at % clients.Count];
             // Many in flight at once make few entries; one after the other they reach the first that all tell their
             // hash of.
-            await client.PutAsync($"k{at % 100}", $"{at}", ("Idempotency-Key", $"key{at}"));
+            await client.PutAsync($"k{at % 100}", value, ("Idempotency-Key", $"key{at}"));
             foreach (var level in new[] { "linearizable", "session", "bounded", "local" })
             {
                 await client.SendAsync(
