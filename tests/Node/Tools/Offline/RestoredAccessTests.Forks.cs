@@ -226,6 +226,7 @@ public sealed partial class RestoredAccessTests
     [Theory, InlineData("by-hand.raftbackup", false), InlineData("by-hand", false), InlineData("by-hand.age", true)]
     public async Task Backup_saved_by_hand_into_an_archive_is_read(string name, bool isEncrypted)
     {
+        Needs.ChaCha20();
         Write(_live, Put(Tokens, "kept", Writer), Put(Tokens, "leaked", Writer));
         await SaveAsync(_live);
         Write(_live, Revoke("leaked"));
