@@ -9,7 +9,7 @@ public sealed partial class NodeHelpTests
     [Fact]
     public void Help_on_a_terminal_fits_a_screen()
     {
-        var lines = Read("--help").Summary!.Split(Environment.NewLine);
+        var lines = Read("--help").Summary!.ReplaceLineEndings("\n").Split('\n');
 
         Assert.InRange(lines.Length, 20, 40);
         Assert.All(lines, line => Assert.InRange(line.Length, 0, 100));
