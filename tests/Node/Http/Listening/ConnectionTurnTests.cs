@@ -5,23 +5,27 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Http.Listening;
 using RaftCluster.Node.Platform.Connections;
+using RaftCluster.Tests.Node.Platform.Budgets;
 
 namespace RaftCluster.Tests.Node.Http.Listening;
 
+[Collection(QuietCollection.Name)]
 public sealed class ConnectionTurnTests
 {
+    private const int Connections = 8;
     private const int RequestsOfEach = 100;
+
+    /// <summary>Far more than the pool has threads, so that some always wait.</summary>
+    private const int OtherTasks = 2_000;
 
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task Connections_with_requests_ready_take_turns_and_keep_their_order()
     {
-        // There are far more connections than threads, so some always wait.
-        var connections = 4 * (ThreadPool.ThreadCount + Environment.ProcessorCount);
-        var allArrived = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        using var lastOnThread = new ThreadLocal<string>();
-        var (arrived, turns) = (0, 0);
+        using var lastOnThread = new ThreadLocal<string?>();
+        using var served = new CancellationTokenSource();
+        var turns = 0;
         var address = new IPEndPoint(IPAddress.Loopback, FreePorts.Find(1)[0]);
         var slots = new NodeConnections(
             ConnectionLimits.OfProcess(null),
@@ -36,27 +40,36 @@ public sealed class ConnectionTurnTests
             slots
         );
 
-        await Task.WhenAll(Enumerable.Range(0, connections).Select(_ => PipelineAsync(address)));
-
-        // A connection that keeps its thread has one turn for all its requests. The most is rarely reached, because a
-        // connection yields only while work waits, and a pool that other tests have enlarged has idle threads.
-        Assert.InRange(turns, connections * 3, connections * RequestsOfEach);
-
-        async Task HandleAsync(HttpContext http, bool lacksSlot)
+        // A connection yields only while work waits. The connections alone don't ensure that: each may find an idle thread.
+        var otherWork = Task.WhenAll(Enumerable.Range(0, OtherTasks).Select(_ => Task.Run(WorkAsync, Stop)));
+        try
         {
-            if (http.Request.Path == "/0")
+            await Task.WhenAll(Enumerable.Range(0, Connections).Select(_ => PipelineAsync(address)));
+        }
+        finally
+        {
+            await served.CancelAsync();
+            await otherWork;
+        }
+
+        // A turn has two requests. A connection that kept its thread would have one turn for all of them.
+        Assert.InRange(turns, Connections * RequestsOfEach / 4, Connections * RequestsOfEach);
+
+        async Task WorkAsync()
+        {
+            while (!served.IsCancellationRequested)
             {
-                if (Interlocked.Increment(ref arrived) == connections)
-                {
-                    allArrived.SetResult();
-                }
-
-                await allArrived.Task;
+                lastOnThread.Value = null;
+                await Task.Yield();
             }
+        }
 
+        Task HandleAsync(HttpContext http, bool lacksSlot)
+        {
             Interlocked.Add(ref turns, lastOnThread.Value == http.Connection.Id ? 0 : 1);
             lastOnThread.Value = http.Connection.Id;
             http.Response.Headers.Location = http.Request.Path.Value;
+            return Task.CompletedTask;
         }
     }
 

@@ -124,7 +124,7 @@ public sealed class AllocationTests(ITestOutputHelper output)
     }
 }
 
-/// <summary>What counts the whole process's bytes runs by itself.</summary>
+/// <summary>A test that measures or occupies the whole process runs by itself.</summary>
 [CollectionDefinition(Name, DisableParallelization = true)]
 public sealed class QuietCollection
 {
