@@ -381,7 +381,24 @@ internal sealed class TestNode : IAsyncDisposable
 
         // Its folder goes, so nothing is written out.
         Store.Abandon();
-        _folder.Dispose();
+
+        // An aborted request may still read the store, whose files Windows can't delete until it has left.
+        var failure = "";
+        await Eventually.HoldsAsync("the folder is deleted", () => Task.FromResult(TryDelete()), () => failure);
+
+        bool TryDelete()
+        {
+            try
+            {
+                _folder.Dispose();
+                return true;
+            }
+            catch (IOException held) when (OperatingSystem.IsWindows())
+            {
+                failure = held.Message;
+                return false;
+            }
+        }
     }
 
     private static HttpClient Client(Uri url, NodeSecurity security, Version version) =>
