@@ -166,7 +166,7 @@ public sealed partial class RestoredAccessTests
             [
                 Put(Tokens, "token", (_writer with { Hash = [.. TokenRow.HashOf(secret)], Right = right }).ToJson()),
                 Put(Tokens, "user", (user with { Hash = [.. TokenRow.HashOf(secret)] }).ToJson()),
-                Put(Issuers, "id", IssuerOf($"'keys':{{'keys':[{new TestKey($"{key}", "ES256").Jwk()}]}}")),
+                Put(Issuers, "id", IssuerOf($"'keys':{{'keys':[{new TestKey($"{key}").Jwk()}]}}")),
             ];
         Write(_live, [.. Secrets("first", Right.Read, 0), Put(Tokens, "replaced", Writer)]);
         using var successor = await CopyAsync((await SaveAsync(_live)).File);
