@@ -38,7 +38,11 @@ public sealed class FiguresTests
         var lag = Assert.Single(leader.Figures.Lags, lag => lag.Member == other);
         Assert.Equal(3, lag.Entries);
         Assert.True(lag.Bytes > 3 * 20, $"{lag}");
-        Assert.InRange(lag.Age, TimeSpan.FromMilliseconds(1), TimeSpan.FromMinutes(1));
+        Assert.InRange(lag.Age, TimeSpan.Zero, TimeSpan.FromMinutes(1));
+        await Eventually.HoldsAsync(
+            "its lag ages",
+            () => leader.Figures.Lags.Single(each => each.Member == other).Age > lag.Age + TimeSpan.FromMilliseconds(1)
+        );
         Assert.All(leader.Figures.Lags.Where(lag => lag.Member != other), lag => Assert.Equal(0, lag.Entries));
         await Eventually.HoldsAsync("it is missed", () => Task.FromResult(leader.Figures.VotersInContact == 2));
         Assert.Equal(8, _measures[me].Proposals[(int)ProposalEnd.Done].Count);
