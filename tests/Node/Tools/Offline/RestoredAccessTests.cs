@@ -24,7 +24,7 @@ public sealed partial class RestoredAccessTests : IDisposable
     private const string Tokens = SystemTables.Tokens;
 
     private static readonly TokenRow _writer = new(Right.Write, [], [.. TokenRow.HashOf("secret")]);
-    private static readonly string[] _keys = [new TestKey("a", "RS256").Jwk(), new TestKey("b", "RS256").Jwk()];
+    private static readonly string[] _keys = [new TestKey("a").Jwk(), new TestKey("b").Jwk()];
 
     private readonly TemporaryFolder _folder = new();
     private readonly RowStore _live;
