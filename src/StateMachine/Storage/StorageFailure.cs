@@ -65,6 +65,7 @@ internal static class StorageFailure
         WithoutPath(folder, message).Contains($": {start}", StringComparison.Ordinal)
         || message.StartsWith(start, StringComparison.Ordinal);
 
+    // A RocksException has the path that the operator knows, even if the store uses a pinned one.
     private static string WithoutPath(string folder, string message) =>
-        message.Replace(folder, "", StringComparison.Ordinal);
+        message.Replace(PinnedDirectory.Describe(folder), "", StringComparison.Ordinal);
 }

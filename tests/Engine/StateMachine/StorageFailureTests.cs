@@ -19,8 +19,15 @@ public sealed class StorageFailureTests
     [InlineData("control")]
     [InlineData("technospace")]
     [InlineData("Too many open files")]
+    [InlineData("x: No space left")]
+    [InlineData("x: While lock file")]
     public void Corrupt_file_is_corruption_under_any_path(string name)
     {
+        if (name.Contains(':', StringComparison.Ordinal))
+        {
+            Needs.Unix("a colon in a name");
+        }
+
         using var root = new TemporaryFolder();
         var directory = root.Sub(name);
         using (var store = RowStore.Open(directory))
@@ -33,7 +40,12 @@ public sealed class StorageFailureTests
             File.WriteAllBytes(file, [.. File.ReadAllBytes(file)[..^8], .. new byte[8]]);
         }
 
-        Assert.Equal(StorageFault.Corrupt, Assert.Throws<StorageException>(() => RowStore.Open(directory)).Fault);
+        // A node opens its store through a pinned path.
+        using var pinned = new PinnedDirectory(directory);
+        Assert.All(
+            [directory, pinned.Path],
+            path => Assert.Equal(StorageFault.Corrupt, Assert.Throws<StorageException>(() => RowStore.Open(path)).Fault)
+        );
     }
 
     [Theory]
