@@ -15,8 +15,10 @@ internal static class LocalTls
     public const string PlainPortAdvice = ", so its address must begin with http://";
 
     /// <summary>Whether a handshake failed because the server has no TLS. Only .NET's message says so.</summary>
+    /// <remarks>Our own rejections may quote a certificate's name, and have <see cref="Exception.Data"/>.</remarks>
     public static bool IsPlainPort(Exception failed) =>
-        failed is AuthenticationException && failed.Message.Contains("corrupted frame", StringComparison.Ordinal);
+        failed is AuthenticationException { Data.Count: 0 }
+        && failed.Message.Contains("corrupted frame", StringComparison.Ordinal);
 
     /// <summary>Creates a policy for chains that downloads nothing.</summary>
     /// <param name="authorities">The trusted CAs; null for the machine's trust store.</param>

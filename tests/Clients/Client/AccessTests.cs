@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using RaftCluster.Cli;
 using RaftCluster.Client;
 
 namespace RaftCluster.Tests.Client;
@@ -107,6 +108,19 @@ public sealed class AccessTests : IDisposable
                 SslPolicyErrors.RemoteCertificateChainErrors
             )
         );
+    }
+
+    [Fact]
+    public void Name_in_a_certificate_does_not_choose_the_hint()
+    {
+        using var authority = Certificate("CN=cluster", null, null);
+        using var shown = Certificate("CN=corrupted frame", authority, names => names.AddDnsName("other.example"));
+        var trust = new ServerTrust(() => new X509Certificate2Collection(authority));
+        var rejection = trust.ValidationError("127.0.0.1", shown, null, SslPolicyErrors.None);
+
+        var failure = Failure.Of(new ClusterUnavailableException("unreachable", Script.N1, rejection));
+
+        Assert.Contains("listed in the node's certificate", failure?.Hint, StringComparison.Ordinal);
     }
 
     [Fact]
