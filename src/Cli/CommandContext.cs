@@ -177,6 +177,7 @@ internal sealed class CommandContext(
         }
 
         child.Environment[Target.ContextVariable] = Saved.Name;
+        ContextFile.PassTo(child, terminal);
 
         // Otherwise the child would act as the context's caller, whom these flags have replaced.
         Pass("RAFT_TOKEN_FILE", globals.TokenFile);

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text.Json;
 using RaftCluster.Shared;
 
@@ -31,6 +32,10 @@ internal static class ContextFile
                 $"the current context '{name}' is not in {path}. Run 'raftctl context use' or 'raftctl context unset'."
             );
     }
+
+    /// <summary>Names the file by its absolute path, because the child may change its directory.</summary>
+    internal static void PassTo(ProcessStartInfo child, Terminal terminal) =>
+        child.Environment[Variable] = RequiredPath(terminal);
 
     /// <summary>Changes the file. Readers see the old or the new content, and other writers wait.</summary>
     /// <returns>The content before the change.</returns>

@@ -52,10 +52,13 @@ public sealed class LockCommandTests : IAsyncLifetime
         var saved = $$"""{"version":1,"contexts":[{"name":"prod","endpoints":["{{_node.Url}}"]}]}""";
         await File.WriteAllTextAsync(file, saved, TestContext.Current.CancellationToken);
         var prompt = Frozen();
-        prompt.Variables["RAFTCTL_CONTEXTS"] = file;
+        prompt.Variables["RAFTCTL_CONTEXTS"] = Path.GetRelativePath(".", file);
+        const string Script =
+            "cd /dev && test \"$RAFT_CONTEXT\" = prod && grep -q prod \"$RAFTCTL_CONTEXTS\" "
+            + "&& grep -q mine \"$RAFT_TOKEN_FILE\"";
         string[] command = OperatingSystem.IsWindows()
             ? ["cmd", "/c", "if", "not", "%RAFT_CONTEXT%==prod", "exit", "1"]
-            : ["sh", "-c", "test \"$RAFT_CONTEXT\" = prod && grep -q mine \"$RAFT_TOKEN_FILE\""];
+            : ["sh", "-c", Script];
         var token = Path.GetTempFileName();
         await File.WriteAllTextAsync(token, "mine", TestContext.Current.CancellationToken);
 
