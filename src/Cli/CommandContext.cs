@@ -194,7 +194,7 @@ internal sealed class CommandContext(
     }
 
     internal int Fail(int exitCode, string code, string message, string? hint = null) =>
-        Fail(new Failure(exitCode, code, message, hint));
+        Fail(Failure.Of(exitCode, code, message, hint));
 
     /// <summary>Reports a failure. If the context may be its cause, the hint names that.</summary>
     private int Fail(Failure failure)

@@ -14,6 +14,16 @@ internal sealed record Failure(
     Outcome Outcome = Outcome.NotApplied
 )
 {
+    /// <summary>A failure that a command has found itself. Its outcome agrees with its exit code.</summary>
+    internal static Failure Of(int exitCode, string code, string message, string? hint) =>
+        new(
+            exitCode,
+            code,
+            message,
+            hint,
+            exitCode is ExitCodes.OutcomeUnknown or ExitCodes.Interrupted ? Outcome.Unknown : Outcome.NotApplied
+        );
+
     /// <summary>
     /// Maps an exception to a failure. Returns null for an unexpected exception, which indicates a bug.
     /// </summary>
@@ -34,7 +44,7 @@ internal sealed record Failure(
                 ExitCodes.OutcomeUnknown,
                 unknown.Code ?? "outcome-unknown",
                 unknown.Message,
-                "Read the row before writing again. In a table with a leader, "
+                "Check whether it took effect before you repeat it. For a row of a table with a leader, "
                     + "--if-match or --if-none-match makes a retry safe.",
                 Outcome.Unknown
             )

@@ -57,9 +57,13 @@ public sealed class PlacementCommandTests
     }
 
     [Theory]
-    [InlineData(true, ExitCodes.Rejected)]
-    [InlineData(false, ExitCodes.OutcomeUnknown)]
-    public async Task Unanswered_removal_is_not_applied_only_if_it_still_waits(bool stillWaits, int code)
+    [InlineData(true, ExitCodes.Rejected, "not-applied")]
+    [InlineData(false, ExitCodes.OutcomeUnknown, "unknown")]
+    public async Task Unanswered_removal_is_not_applied_only_if_it_still_waits(
+        bool stillWaits,
+        int code,
+        string outcome
+    )
     {
         await using var node = await FakeNode.StartAsync();
         using var polls = new SemaphoreSlim(0);
@@ -90,7 +94,8 @@ public sealed class PlacementCommandTests
             );
         var prompt = new Prompt { Endpoints = node.Url };
 
-        Assert.Equal(code, await prompt.RunAsync("member", "remove", "n4", "--timeout", "1m"));
+        Assert.Equal(code, await prompt.RunAsync("member", "remove", "n4", "--timeout", "1m", "--json"));
+        Assert.Contains($"\"outcome\":\"{outcome}\"", prompt.Error, StringComparison.Ordinal);
     }
 
     private static string Placement(int moving, int held = 8, string waitsFor = "") =>

@@ -11,7 +11,7 @@ internal sealed class EtcdException(
     Exception? cause = null
 ) : Exception(message, cause)
 {
-    internal Failure Failure => new(exitCode, code, Message, hint);
+    internal Failure Failure => Failure.Of(exitCode, code, Message, hint);
 
     /// <summary>Converts a server's gRPC error.</summary>
     /// <param name="server">The server.</param>
