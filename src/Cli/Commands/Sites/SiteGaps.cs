@@ -233,6 +233,14 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
                     State = SiteGap.Differs,
                     Detail = $"it is paused or lost at {target.Name}",
                 },
+                // Not a difference, because a site of 0.7.0 never reports it.
+                _ when subscription.Exclusive && !there.Exclusive => new(
+                    SiteGap.Note,
+                    gap.Name,
+                    $"only its owner {subscription.Owner} and writers may take its events at {source.Name}, but any "
+                        + $"reader might at {target.Name}: name the owner there with 'raftctl subscription create "
+                        + "--or-change --owner'"
+                ),
                 // No event is lost, so this must not stop a failover.
                 (SubscriptionState.Paused, SubscriptionState.Active) => new(
                     SiteGap.Note,

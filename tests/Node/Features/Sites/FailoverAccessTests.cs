@@ -228,6 +228,22 @@ public sealed class FailoverAccessTests
     }
 
     [Fact]
+    public async Task Copy_that_admits_more_workers_is_reported_until_it_has_the_owner()
+    {
+        const string Owned = """{"table":"t","owner":"boss"}""";
+        await using var sites = await GuardedSites.StartAsync();
+        await sites.Eu.WriteAsync("PUT", Mail, Owned, Admin);
+        await sites.Us.WriteAsync("PUT", Mail, """{"table":"t"}""", Admin);
+
+        var before = await RunAsync(sites.Us, $"site check eu {sites.AsAdmin}");
+        await RunAsync(sites.Us, $"subscription create mail --or-change --owner boss --token-file {sites.AdminFile}");
+        var after = await RunAsync(sites.Us, $"site check eu {sites.AsAdmin}");
+
+        Assert.Contains("subscription/mail: only its owner boss", before, StringComparison.Ordinal);
+        Assert.DoesNotContain("subscription/mail", after, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Subscription_whose_owner_cannot_be_named_is_not_copied()
     {
         await using var sites = await GuardedSites.StartAsync();
