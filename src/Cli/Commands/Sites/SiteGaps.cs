@@ -234,7 +234,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
                     Detail = $"it is paused or lost at {target.Name}",
                 },
                 // Not a difference, because a site of 0.7.0 never reports it.
-                _ when subscription.Exclusive && !there.Exclusive => new(
+                _ when AdmitsMoreWorkers(there, subscription) => new(
                     SiteGap.Note,
                     gap.Name,
                     $"only its owner {subscription.Owner} and writers may take its events at {source.Name}, but any "
@@ -279,10 +279,14 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
     /// it is a revoked token or a user of an issuer.
     /// </summary>
     private string? OwnerOfCopy(SubscriptionStatus subscription) =>
-        subscription.Exclusive
-        || source.Tokens.Any(token => token.Info.Name == subscription.Owner && token.Info.Role != TokenRole.Admin)
-            ? subscription.Owner
-            : null;
+        subscription.Exclusive || IsTokenBelowAdmin(subscription.Owner) ? subscription.Owner : null;
+
+    /// <summary>The copy of a writer's subscription is exclusive, which is no reason to restrict the original.</summary>
+    private bool AdmitsMoreWorkers(SubscriptionStatus there, SubscriptionStatus here) =>
+        here.Exclusive && !there.Exclusive && !(there.Owner == here.Owner && IsTokenBelowAdmin(here.Owner));
+
+    private bool IsTokenBelowAdmin(string? name) =>
+        source.Tokens.Any(token => token.Info.Name == name && token.Info.Role != TokenRole.Admin);
 
     private async Task CopyAsync(SubscriptionStatus subscription)
     {

@@ -244,6 +244,19 @@ public sealed class FailoverAccessTests
     }
 
     [Fact]
+    public async Task Original_of_a_writer_is_not_reported_as_too_open()
+    {
+        await using var sites = await GuardedSites.StartAsync();
+        var writer = await CreateTokenAsync(sites.Eu, "writer", """{"role":"write"}""");
+        await sites.Eu.WriteAsync("PUT", Mail, """{"table":"t"}""", $"Authorization: Bearer {writer}");
+        await RunAsync(sites.Us, $"site check eu --create {sites.AsAdmin}");
+
+        var report = await RunAsync(sites.Eu, $"site check us {sites.AsAdmin}");
+
+        Assert.DoesNotContain("subscription/mail", report, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Subscription_whose_owner_cannot_be_named_is_not_copied()
     {
         await using var sites = await GuardedSites.StartAsync();
