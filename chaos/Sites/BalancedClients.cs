@@ -19,6 +19,9 @@ internal sealed class BalancedClients(IReadOnlyList<Site> sites)
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
     private static readonly TimeSpan _pace = TimeSpan.FromMilliseconds(30);
 
+    /// <summary>A retry that began this soon after a table's initial copy may get an unknown outcome.</summary>
+    private static readonly TimeSpan _doubtAfterCopy = TimeSpan.FromSeconds(10);
+
     private readonly ConcurrentQueue<Violation> _violations = new();
     private readonly ConcurrentDictionary<(string Table, string Key), int> _sums = new();
     private readonly ConcurrentQueue<(long Order, long Fence)> _fencedWrites = new();
@@ -46,6 +49,7 @@ internal sealed class BalancedClients(IReadOnlyList<Site> sites)
             }
         }
 
+        await Task.Delay(_doubtAfterCopy);
         using var end = new CancellationTokenSource();
         List<Task> clients =
         [
