@@ -127,7 +127,9 @@ public abstract partial record Operation
             isNext |= Mutant.Is(UploadMutants.IgnoreNumber) && isRetry;
             isNext |= Mutant.Is(UploadMutants.AllowGaps) && sender.Number > last.Number;
             isRetry |= Mutant.Is(UploadMutants.IgnoreHash) && row is not null && sender.Number == last.Number;
-            last = Mutant.Is(UploadMutants.ReplayWithoutRejections) ? last with { Rejected = [] } : last;
+            // Another upload's rejections could name writes that this one lacks, and the response would fail.
+            var omitsRejections = Mutant.Is(UploadMutants.ReplayWithoutRejections) || sender.Hash != last.Hash;
+            last = omitsRejections ? last with { Rejected = [] } : last;
 #endif
             if (isNext)
             {
