@@ -28,7 +28,7 @@ public sealed class SnapshotTests
             (reader.Header.Revision, reader.Header.Epoch, reader.Header.Node, reader.Header.Cluster)
         );
         Assert.Equal(node.Store.Applied, reader.Header.Position);
-        Assert.Equal(0, node.Copies.InUse);
+        await Eventually.HoldsAsync("the copy is released", () => node.Copies.InUse == 0);
     }
 
     [Fact]

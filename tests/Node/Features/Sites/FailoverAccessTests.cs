@@ -251,6 +251,12 @@ public sealed class FailoverAccessTests
         await sites.Eu.WriteAsync("PUT", Mail, """{"table":"t"}""", $"Authorization: Bearer {writer}");
         await RunAsync(sites.Us, $"site check eu --create {sites.AsAdmin}");
 
+        // The first request of eu may have come before us had its link.
+        await UntilAsync(async () =>
+            !(await sites.Eu.GetAsync("/v1/sites", Admin))
+                .Json.GetRawText()
+                .Contains("\"waits\":\"", StringComparison.Ordinal)
+        );
         var report = await RunAsync(sites.Eu, $"site check us {sites.AsAdmin}");
 
         Assert.DoesNotContain("subscription/mail", report, StringComparison.Ordinal);
