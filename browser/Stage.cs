@@ -263,7 +263,7 @@ internal sealed class Stage : IAsyncDisposable
 
     /// <summary>A program of this working copy.</summary>
     public static ProcessStartInfo Program(string project, string name, IEnumerable<string> args) =>
-        new("dotnet", [Path.Combine(Repository.Root, project, "bin", Configuration, "net10.0", $"{name}.dll"), .. args])
+        new("dotnet", [Path.Combine(Repository.Root, project, "bin", Configuration, "net11.0", $"{name}.dll"), .. args])
         {
             RedirectStandardOutput = true,
         };

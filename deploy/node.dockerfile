@@ -4,8 +4,8 @@
 #   docker build -f deploy/node.dockerfile -t raftcluster-node .      in the repository's root; compiles the programs
 #
 # BASE_IMAGE may be any image with a shell, glibc 2.34, libgcc and OpenSSL.
-ARG BASE_IMAGE=mcr.microsoft.com/dotnet/runtime-deps:10.0
-ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:10.0
+ARG BASE_IMAGE=mcr.microsoft.com/dotnet/runtime-deps:11.0
+ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:11.0
 
 FROM $SDK_IMAGE AS build
 ARG TARGETARCH=amd64

@@ -17,7 +17,7 @@ internal sealed record Release(IReadOnlyList<string> Folders)
             .. _programs
                 .Select(each =>
                     Array.Find(
-                        [folder, Path.Combine(folder, "src", each.Project, "bin/Release/net10.0")],
+                        [folder, Path.Combine(folder, "src", each.Project, "bin/Release/net11.0")],
                         place => File.Exists(Path.Combine(place, each.Program))
                     ) ?? throw new HarnessException($"there is no {each.Program} in '{folder}'") { IsUsage = true }
                 )

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import openapiTS, { astToString } from 'openapi-typescript'
 
-const description = process.env.RAFTCLUSTER_OPENAPI ?? '../../src/Node/bin/Release/net10.0/openapi.json'
+const description = process.env.RAFTCLUSTER_OPENAPI ?? '../../src/Node/bin/Release/net11.0/openapi.json'
 if (!existsSync(description)) {
   console.error(`${description} is missing: run 'dotnet build -c Release' in the repository, `
     + 'or save the output of \'raftcluster-node openapi\' and name that file in RAFTCLUSTER_OPENAPI')

@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url'
 
 /** The command of a program: this working copy's build, or else the installed one. */
 function commandOf (project, name) {
-  const built = fileURLToPath(new URL(`../../src/${project}/bin/Release/net10.0/${name}.dll`, import.meta.url))
+  const built = fileURLToPath(new URL(`../../src/${project}/bin/Release/net11.0/${name}.dll`, import.meta.url))
   return existsSync(built) ? ['dotnet', built] : [name]
 }
 

@@ -15,7 +15,7 @@ from conversation import recording
 from history import failures
 from libraries import typescript
 
-RAFTCTL = "src/Cli/bin/Release/net10.0"
+RAFTCTL = "src/Cli/bin/Release/net11.0"
 # For each release, the scene or client test that shows each break, and the end of its difference.
 BREAKS = {
     "0.5.0": {

@@ -52,7 +52,7 @@ def build(release: str, project: str) -> Path:
 
 
 def build_node(release: str) -> Path:
-    return build(release, "Node") / "src/Node/bin/Release/net10.0/raftcluster-node"
+    return build(release, "Node") / "src/Node/bin/Release/net11.0/raftcluster-node"
 
 
 def each(option: str, values: Iterable[str]) -> list[str]:

@@ -15,7 +15,7 @@ PACKAGES = {
 PROJECT = """<Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
     <OutputType>Exe</OutputType>
-    <TargetFramework>net10.0</TargetFramework>
+    <TargetFramework>net11.0</TargetFramework>
     <ImplicitUsings>enable</ImplicitUsings>
     <Nullable>enable</Nullable>
     <InvariantGlobalization>true</InvariantGlobalization>
@@ -33,7 +33,7 @@ def build(source, folder, checkout=ROOT, names=PACKAGES):
     """Returns the command that runs the program."""
     references, dependencies = [], {}
     for name in names:
-        built = checkout / "src" / PACKAGES[name] / "bin/Release/net10.0"
+        built = checkout / "src" / PACKAGES[name] / "bin/Release/net11.0"
         references.append(f'<Reference Include="{built / name}.dll" />')
         for target in json.loads((built / f"{name}.deps.json").read_text())["targets"].values():
             for key, library in target.items():

@@ -143,7 +143,7 @@ def node_options(node):
 
 def chaos_options(programs):
     """A package for Linux has the program beside raftctl. Otherwise this checkout's build stands for it."""
-    for chaos in programs.folder / "raftcluster-chaos", ROOT / "chaos/bin/Release/net10.0/RaftCluster.Chaos":
+    for chaos in programs.folder / "raftcluster-chaos", ROOT / "chaos/bin/Release/net11.0/RaftCluster.Chaos":
         if chaos.exists():
             options = re.findall(r"^ +(?:-\w, )?(--[a-z][\w-]*)", run(chaos, "test", "--help").stdout, re.M)
             return [f"raftcluster-chaos test {option}" for option in options]

@@ -25,7 +25,7 @@ import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-PROGRAMS = HERE.parents[1] / "src/Cli/bin/Release/net10.0"
+PROGRAMS = HERE.parents[1] / "src/Cli/bin/Release/net11.0"
 RAFTCTL = os.environ.get("RAFTCTL", str(PROGRAMS / "raftctl"))
 NODE = os.environ.get("RAFTCLUSTER_NODE", str(PROGRAMS / "node/raftcluster-node"))
 MODES = ["refusing", "silent", "trickling"]

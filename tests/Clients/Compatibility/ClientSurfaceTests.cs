@@ -45,7 +45,7 @@ public sealed class ClientSurfaceTests
     {
         const string Package = "RaftCluster.Aspire.Hosting";
         var project = Path.Combine(Repository.Root, "src/Integrations/Aspire");
-        var built = Path.Combine(project, $"bin/Release/net10.0/{Package}.dll");
+        var built = Path.Combine(project, $"bin/Release/net11.0/{Package}.dll");
         Assert.SkipUnless(File.Exists(built), "The solution is not built in Release.");
 
         // The tests do not reference Aspire's many packages, so those are found beside the assembly.

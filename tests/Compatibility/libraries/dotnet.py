@@ -11,12 +11,12 @@ from cluster import Failed
 from history import PASS, Results, each, extract, failures, run_xunit
 
 TESTS, ASSEMBLY = "tests/Clients", "RaftCluster.Tests.Clients"
-BUILT = f"{TESTS}/bin/Release/net10.0"
+BUILT = f"{TESTS}/bin/Release/net11.0"
 SOURCES = [f"{TESTS}/{name}" for name in ("Client", "Integrations", "Replica", "OtherUsers.cs")]
 PROJECT = """<Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
     <OutputType>Exe</OutputType>
-    <TargetFramework>net10.0</TargetFramework>
+    <TargetFramework>net11.0</TargetFramework>
     <ImplicitUsings>enable</ImplicitUsings>
     <Nullable>annotations</Nullable>
     <RunAnalyzers>false</RunAnalyzers>
