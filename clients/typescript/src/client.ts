@@ -55,7 +55,7 @@ export class RaftCluster {
    * A view of this client for one user. All its calls, feeds and locks carry that user's token and session. It shares
    * this client's connections, so a server creates one for each request.
    */
-  as(token: string | TokenProvider, session: Session = new Session()): RaftCluster {
+  as(token: string | TokenProvider, session = new Session()): RaftCluster {
     if (!token) throw new TypeError('A token is required to act as a user.')
     checks.token(token, 'token')
     checks.session(session, 'session')

@@ -31,12 +31,12 @@ export interface FeedEvent<T> {
   isReset: boolean
 }
 
-type Line
-  = | Schemas['ChangeEvent'] & { event?: undefined }
-    | { event: 'progress', revision: number, noLeader?: boolean }
-    | { event: 'session', revision: number, session: string }
-    | { event: 'closed', reason: string, next: number }
-    | Problem & { event: 'error' }
+type Line =
+  | Schemas['ChangeEvent'] & { event?: undefined }
+  | { event: 'progress', revision: number, noLeader?: boolean }
+  | { event: 'session', revision: number, session: string }
+  | { event: 'closed', reason: string, next: number }
+  | Problem & { event: 'error' }
 
 /** A node reports its progress at least this often, in milliseconds. */
 const HEARTBEAT = 20_000
@@ -44,7 +44,9 @@ const HEARTBEAT = 20_000
 const warnOfAbsentTable = (table: string) => console.warn(`A feed waits for the table ${table}, which does not exist.`)
 
 export async function* follow<T>(
-  dispatcher: Dispatcher, options: FeedOptions, owner = new Owner(dispatcher.tokens),
+  dispatcher: Dispatcher,
+  options: FeedOptions,
+  owner = new Owner(dispatcher.tokens),
 ): AsyncGenerator<FeedEvent<T>, void> {
   options = optionsFrom(options, FEED, 'follow')
   const { table, prefix, signal, onAbsentTable = warnOfAbsentTable } = options
@@ -60,14 +62,22 @@ export async function* follow<T>(
 
     // The session token names the history. A restored cluster rejects it, because its revisions mean other changes.
     const reply = await connect(dispatcher, {
-      method: 'GET', path: '/v1/changes', query: { table, prefix, from: next, resume }, signal,
+      method: 'GET',
+      path: '/v1/changes',
+      query: { table, prefix, from: next, resume },
+      signal,
       headers: {
         Accept: 'application/x-ndjson; session=true',
         'Raft-Session': next || resume ? history : undefined,
         'Raft-Consistency': followsSession ? 'session' : undefined,
       },
-      timeout: Infinity, waits: HEARTBEAT, hasProgress: true, owner, waitsForSites: !next && !resume,
-      readsRows: true, followsSession,
+      timeout: Infinity,
+      waits: HEARTBEAT,
+      hasProgress: true,
+      owner,
+      waitsForSites: !next && !resume,
+      readsRows: true,
+      followsSession,
     }).catch((error: unknown) => {
       if (resume === undefined || !rejectsResume(error)) throw error
       resume = undefined

@@ -8,7 +8,16 @@ export type { Lock, LockOptions } from './locks.js'
 export type { CallOptions, Consistency, Fence, ReadOptions, WriteOptions } from './options.js'
 export type { PatchSteps } from './patches.js'
 export type {
-  KeyValues, Page, Patch, PutOptions, RangeOptions, Row, RowWriteOptions, Table, TableOptions, TableRangeOptions,
+  KeyValues,
+  Page,
+  Patch,
+  PutOptions,
+  RangeOptions,
+  Row,
+  RowWriteOptions,
+  Table,
+  TableOptions,
+  TableRangeOptions,
   TableSchema,
 } from './rows.js'
 export type { Outcome, Problem, Schemas } from './schemas.js'

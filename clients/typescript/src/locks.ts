@@ -63,7 +63,8 @@ export async function acquire(dispatcher: Dispatcher, name: string, options: Loc
       if (renewedAt === undefined) continue
       const { lost, stop } = keepAlive(renewGrant, ttl, renewedAt)
       return {
-        ...grant, lost,
+        ...grant,
+        lost,
         async release(releaseOptions) {
           stop()
           return release(dispatcher, path, owner, { ...optionsFrom(releaseOptions, WRITE, 'release'), owner: user })

@@ -6,12 +6,12 @@ type Segment = string | number
 /** The segments that lead into a value. A number is always an array index. */
 type KeyOf<T> = unknown extends T ? Segment
   : T extends readonly unknown[] ? number
-    : T extends Date ? never
-      : T extends object ? `${keyof T & Segment}` : never
+  : T extends Date ? never
+  : T extends object ? `${keyof T & Segment}` : never
 
 type Child<T, Key> = unknown extends T ? unknown
   : T extends readonly unknown[] ? T[Key & keyof T]
-    : T extends object ? Key extends keyof T ? T[Key] : Key extends KeyOf<T> ? T[keyof T & number] : never : never
+  : T extends object ? Key extends keyof T ? T[Key] : Key extends KeyOf<T> ? T[keyof T & number] : never : never
 
 /** What each segment of a path may be, given those before it. Only that path is followed, so `T` may be recursive. */
 type Allowed<T, Path> = Path extends readonly [infer Key, ...infer Rest]
@@ -24,7 +24,7 @@ type ValueAt<T, Path> = Path extends readonly [infer Key, ...infer Rest] ? Value
 type IsRemovable<T, Path> = Path extends readonly [...infer Parents, infer Key]
   ? Key extends number ? true
     : string extends KeyOf<ValueAt<T, Parents>> ? true
-      : undefined extends ValueAt<T, Path> ? true : null extends ValueAt<T, Path> ? true : false
+    : undefined extends ValueAt<T, Path> ? true : null extends ValueAt<T, Path> ? true : false
   : false
 
 /** Names the changes of a patch. A later step overrides an earlier one, and a removal shifts no other step's index. */

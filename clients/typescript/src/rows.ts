@@ -1,5 +1,16 @@
 import {
-  ADD_COLUMN, ENSURE, INSERT, KV_PUT, optionsFrom, PAGE, PUT, RANGE, READ, TABLE, UPDATE, WRITE,
+  ADD_COLUMN,
+  ENSURE,
+  INSERT,
+  KV_PUT,
+  optionsFrom,
+  PAGE,
+  PUT,
+  RANGE,
+  READ,
+  TABLE,
+  UPDATE,
+  WRITE,
 } from './arguments/options.js'
 import { bodyFrom, isObject, textFrom, wrongType } from './arguments/values.js'
 import { type Call, jsonOf, type Query, type Reply, revisionOf, segment, textOf } from './calls/call.js'
@@ -10,7 +21,14 @@ import { unlessAbsent } from './errors.js'
 import { type Filter, filterText, operand } from './filters.js'
 import { type IndexDefinition, Indexes } from './indexes.js'
 import {
-  conditionOf, json, lifetimeOf, type ReadOptions, readRows, write, writeForResult, type WriteOptions,
+  conditionOf,
+  json,
+  lifetimeOf,
+  type ReadOptions,
+  readRows,
+  write,
+  writeForResult,
+  type WriteOptions,
 } from './options.js'
 import { type PatchSteps, stepsOf } from './patches.js'
 import type { Schemas } from './schemas.js'
@@ -175,7 +193,8 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
    * narrows or erases, so call it at each start. A contradiction or a failed index throws `table-conflict`.
    */
   async ensure(
-    schema: TableSchema<T> = {}, options: WriteOptions & { dryRun?: boolean } = {},
+    schema: TableSchema<T> = {},
+    options: WriteOptions & { dryRun?: boolean } = {},
   ): Promise<Schemas['TableEnsured']> {
     options = optionsFrom(options, ENSURE, 'ensure')
     const content = { ...json(schema, 'schema'), query: { 'dry-run': options.dryRun ? 'true' : undefined } }
@@ -241,7 +260,9 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
    * require state version 9. It fails with the code `absent` if there is no such row.
    */
   async patch(
-    key: string, patch: Patch<T> | ((steps: PatchSteps<T>) => unknown), options: RowWriteOptions = {},
+    key: string,
+    patch: Patch<T> | ((steps: PatchSteps<T>) => unknown),
+    options: RowWriteOptions = {},
   ): Promise<Schemas['Written']> {
     const changes = typeof patch === 'function' ? stepsOf(patch as (steps: PatchSteps<T>) => unknown) : patch
     const headers = { 'Content-Type': 'application/merge-patch+json' }
@@ -308,7 +329,9 @@ export class KeyValues extends Rows<Schemas['Item'], RangeOptions> {
   }
 
   async put(
-    key: string, value: string | Uint8Array, options: PutOptions & { contentType?: string } = {},
+    key: string,
+    value: string | Uint8Array,
+    options: PutOptions & { contentType?: string } = {},
   ): Promise<Schemas['Written']> {
     options = optionsFrom(options, KV_PUT, 'put')
     const body = bodyFrom(value, 'value')

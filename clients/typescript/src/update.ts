@@ -20,7 +20,10 @@ const PAUSE = 1 / 4
  * of its own, and another round begins only when the cluster has rejected the last. So the change is applied once.
  */
 export async function update<T>(
-  dispatcher: Dispatcher, path: string, revive: (row: T) => T, change: (row: T | undefined) => unknown,
+  dispatcher: Dispatcher,
+  path: string,
+  revive: (row: T) => T,
+  change: (row: T | undefined) => unknown,
   options: UpdateOptions,
 ): Promise<{ value: T, revision: number } | undefined> {
   const owner = new Owner(dispatcher.tokens)

@@ -83,7 +83,12 @@ const headers = orNull((value, argument) => {
 const CALL: Checks<CallOptions> = { timeout: orNull(number), signal }
 
 export const READ: Checks<ReadOptions> = {
-  ...CALL, consistency: text, maxStaleness: orNull(number), noFallback: flag, onPartial: callback, session,
+  ...CALL,
+  consistency: text,
+  maxStaleness: orNull(number),
+  noFallback: flag,
+  onPartial: callback,
+  session,
 }
 
 export const WRITE: Checks<WriteOptions> = { ...CALL, idempotencyKey: text, lock, durability: text, session }
@@ -102,30 +107,55 @@ const setByUpdate: Check = (_, argument) => {
 }
 
 export const UPDATE: Checks<PutOptions> = {
-  ...PUT, ifRevision: setByUpdate, idempotencyKey: setByUpdate, durability: setByUpdate,
+  ...PUT,
+  ifRevision: setByUpdate,
+  idempotencyKey: setByUpdate,
+  durability: setByUpdate,
 }
 
 export const RANGE: Checks<TableRangeOptions<never>> = {
-  ...READ, prefix: text, start: text, end: text, where: listOf(filter), index: text, order: text,
+  ...READ,
+  prefix: text,
+  start: text,
+  end: text,
+  where: listOf(filter),
+  index: text,
+  order: text,
   pageSize: orNull(number),
 }
 
 export const PAGE = { ...RANGE, after: text }
 
 export const FEED: Checks<FeedOptions> = {
-  table: text, prefix: text, progress: flag, onAbsentTable: callback, signal,
+  table: text,
+  prefix: text,
+  progress: flag,
+  onAbsentTable: callback,
+  signal,
   from: orNull((value, argument) => typeof value === 'string' ? value : number(value, argument)),
 }
 
 export const LOCK: Checks<LockOptions> = {
-  ttl: number, wait: orNull(number), guardTable: text, signal,
+  ttl: number,
+  wait: orNull(number),
+  guardTable: text,
+  signal,
   guard: (value, argument) => (isList(value) ? texts : text)(value, argument),
 }
 
 /** The constructors that take the unchecked ones reject what they can't use. */
 export const CLIENT: Checks<ClientOptions> = {
-  nodes: unchecked, readFrom: unchecked, view: unchecked, token, currentToken: callback, onStatus: callback,
-  fetch: callback, overlapCurrentToken: flag, shareCurrentToken: flag, hedgeWrites: flag, timeout: number,
+  nodes: unchecked,
+  readFrom: unchecked,
+  view: unchecked,
+  token,
+  currentToken: callback,
+  onStatus: callback,
+  fetch: callback,
+  overlapCurrentToken: flag,
+  shareCurrentToken: flag,
+  hedgeWrites: flag,
+  timeout: number,
   silenceTimeout: number,
 }
 

@@ -48,10 +48,10 @@ export interface Reply {
 }
 
 /** What came of one attempt. */
-export type Attempt
-  = | { kind: 'reply', reply: Reply }
-    | { kind: 'not-sent', cause: unknown }
-    | { kind: 'lost', cause: unknown }
+export type Attempt =
+  | { kind: 'reply', reply: Reply }
+  | { kind: 'not-sent', cause: unknown }
+  | { kind: 'lost', cause: unknown }
 
 export const isWrite = (call: Call) => call.method !== 'GET' && call.method !== 'HEAD'
 

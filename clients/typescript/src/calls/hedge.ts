@@ -44,7 +44,10 @@ export const suitsHedging = ({ method, path, headers, body, waits }: Call) =>
  * returns the first response that settles the write, or else a failure that holds for all copies.
  */
 export async function hedgeWrite(
-  call: Call, send: (call: Call, isCopy: boolean) => Promise<Attempt>, interval: number, mayCopy: () => boolean,
+  call: Call,
+  send: (call: Call, isCopy: boolean) => Promise<Attempt>,
+  interval: number,
+  mayCopy: () => boolean,
 ): Promise<Attempt> {
   const end = new AbortController()
   const unlink = onAbort(call.signal, () => end.abort(call.signal?.reason))

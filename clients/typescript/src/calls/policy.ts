@@ -3,7 +3,14 @@ import { type Attempt, type Call, isWrite, type Reply } from './call.js'
 
 /** The log decides these after it has looked up the idempotency key. */
 const DECIDED_BY_LOG = [
-  'precondition-failed', 'fenced', 'conflict', 'lease-full', 'held', 'absent', 'lease-absent', 'unique-violation',
+  'precondition-failed',
+  'fenced',
+  'conflict',
+  'lease-full',
+  'held',
+  'absent',
+  'lease-absent',
+  'unique-violation',
 ]
 
 /**

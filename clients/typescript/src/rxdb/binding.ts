@@ -29,7 +29,8 @@ const running = new WeakMap<RxCollection<Row>, { rows: string, signal: AbortSign
 // A collection may be removed in a run that never replicates it. RxDB rejects a plugin's name if a second copy of
 // this module has used it.
 addRxPlugin({
-  name: `raftcluster-${Math.random()}`, rxdb: true,
+  name: `raftcluster-${Math.random()}`,
+  rxdb: true,
   hooks: { createRxCollection: { after: ({ collection }) => track(collection as RxCollection<Row>) } },
 })
 
@@ -41,7 +42,8 @@ function track(collection: RxCollection<Row>): void {
 
 const errorOf = ({ name }: RxCollection<Row>, bound: string, rows: string) => new Error(
   `The collection ${name} belongs to ${bound}, and its documents would be copied to ${rows}. `
-  + 'Use one collection for each prefix and one database for each user, or set copyDocuments.')
+  + 'Use one collection for each prefix and one database for each user, or set copyDocuments.',
+)
 
 /** Throws if a replication with other rows is running. This one counts as running until its signal aborts. */
 export function bindRunning(collection: RxCollection<Row>, rows: string, signal: AbortSignal, copies: boolean): void {
@@ -144,8 +146,14 @@ async function read({ database: { internalStore, token }, name }: RxCollection<R
   const [previous] = await internalStore.findDocumentsById([id], true)
   async function replace(data: Binding): Promise<boolean> {
     const document = {
-      id, key, context: 'OTHER', data,
-      _deleted: false, _attachments: {}, _meta: { lwt: now() }, _rev: createRevision(token, previous),
+      id,
+      key,
+      context: 'OTHER',
+      data,
+      _deleted: false,
+      _attachments: {},
+      _meta: { lwt: now() },
+      _rev: createRevision(token, previous),
     }
     const { error: [error] } = await internalStore.bulkWrite([{ previous, document }], 'raftcluster')
     if (error && error.status !== 409) throw new Error(`the collection's prefix can't be stored: ${error.status}`)

@@ -47,9 +47,20 @@ export interface RaftClusterReplication<T> extends RxReplicationState<T, Checkpo
 }
 
 const OPTIONS: Checks<RaftClusterReplicationOptions<Row>> = {
-  client: unchecked, collection: unchecked, table: text, prefix: textFrom, readOnly: flag, copyDocuments: flag,
-  singleUser: flag, onRefused: callback, replicationIdentifier: text, live: flag, retryTime: unchecked,
-  waitForLeadership: flag, toggleOnDocumentVisible: flag, autoStart: flag,
+  client: unchecked,
+  collection: unchecked,
+  table: text,
+  prefix: textFrom,
+  readOnly: flag,
+  copyDocuments: flag,
+  singleUser: flag,
+  onRefused: callback,
+  replicationIdentifier: text,
+  live: flag,
+  retryTime: unchecked,
+  waitForLeadership: flag,
+  toggleOnDocumentVisible: flag,
+  autoStart: flag,
 }
 
 /** For how many milliseconds a local write waits to learn who is signed in. */
@@ -95,7 +106,10 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
   const stream$ = new Subject<'RESYNC'>()
   const notes = new Store<Note>('n', () => device.state(), note => !note.refusal)
   const device: Device = {
-    collection, notes, onRefused, remote,
+    collection,
+    notes,
+    onRefused,
+    remote,
     async load() {
       await bindOnce()
       await checkRows()
@@ -113,7 +127,9 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
 
   // RxDB pulls again while a batch is full, so a size of 1 has it pull until nothing comes.
   const replication = replicateRxCollection<Row, Checkpoint>({
-    replicationIdentifier: `raftcluster:${rows}`, ...rxOptions, collection,
+    replicationIdentifier: `raftcluster:${rows}`,
+    ...rxOptions,
+    collection,
     pull: { handler: checkpoint => puller.pull(checkpoint), batchSize: 1, stream$ },
     // Without a handler, RxDB neither records which rows it has pulled nor protects any document from a pull.
     push: { handler: pushed => pusher.push(() => pushed) },
@@ -125,7 +141,8 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
 
   // A tab that does not lead never loads, but the leading tab would send its documents to other rows.
   claimRows().catch((failure: unknown) => replication.subjects.error.next(
-    newRxError('RC_PULL', { errors: [errorToPlainJson(failure as Error)], direction: 'pull' })))
+    newRxError('RC_PULL', { errors: [errorToPlainJson(failure as Error)], direction: 'pull' }),
+  ))
 
   // This check comes first, so that another user binds no rows. It outlasts a cancel, as at a sign-out, because the
   // next replication would send what is written meanwhile.

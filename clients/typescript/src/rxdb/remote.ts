@@ -17,11 +17,11 @@ type Refused = Refusal & { id: string }
 const withQuotaCode = (refused: Refused): Refused =>
   refused.detail?.startsWith('quota-exceeded:') ? { ...refused, code: 'quota-exceeded' } : refused
 
-export type UploadOutcome
-  = | { kind: 'applied', refused: Refused[] }
-    | { kind: 'rejected', code: 'malformed' | 'too-large' | 'quota-exceeded', detail: string }
-    | { kind: 'rejected', code: 'forbidden', detail: string, mayBeApplied: boolean }
-    | { kind: 'out-of-step', number: number, mayBeApplied: boolean }
+export type UploadOutcome =
+  | { kind: 'applied', refused: Refused[] }
+  | { kind: 'rejected', code: 'malformed' | 'too-large' | 'quota-exceeded', detail: string }
+  | { kind: 'rejected', code: 'forbidden', detail: string, mayBeApplied: boolean }
+  | { kind: 'out-of-step', number: number, mayBeApplied: boolean }
 
 export interface Batch {
   events: Pick<Schemas['ChangeEvent'], 'revision' | 'changes'>[]

@@ -128,9 +128,14 @@ export class Store<T> {
       if (events.canceled.getValue()) return
       const { at } = page
       const document = {
-        id: `${this.#itemOf(at)}|1`, itemId: this.#itemOf(at), isCheckpoint: '1',
+        id: `${this.#itemOf(at)}|1`,
+        itemId: this.#itemOf(at),
+        isCheckpoint: '1',
         docData: { raftcluster: JSON.stringify([...page.entries]) },
-        _deleted: false, _attachments: {}, _meta: { lwt: now() }, _rev: createRevision(key, page.stored),
+        _deleted: false,
+        _attachments: {},
+        _meta: { lwt: now() },
+        _rev: createRevision(key, page.stored),
       } as Stored
       this.#changed.delete(page)
       try {

@@ -28,7 +28,8 @@ const locked = async (client, ...args) => (await client.lock(...args)).release()
 const CALLS = {
   'Rows.list': { options: ({ table }, o) => first(table.list(o)), takes: ['prefix', 'start', 'end', 'index'] },
   'Rows.page': {
-    options: ({ kv }, o) => kv.page(o), takes: ['prefix', 'after', 'pageSize'],
+    options: ({ kv }, o) => kv.page(o),
+    takes: ['prefix', 'after', 'pageSize'],
     text: [({ table }, v) => table.page({ where: [[v, 'eq', 1]] })],
     json: [({ table }, v) => table.page({ where: [['c', 'eq', v]] })],
   },
@@ -37,17 +38,22 @@ const CALLS = {
   'KeyValues.get': { text: [({ kv }, v) => kv.get(v)], options: ({ kv }, o) => kv.get('k', o) },
   'KeyValues.getBytes': { text: [({ kv }, v) => kv.getBytes(v)], options: ({ kv }, o) => kv.getBytes('k', o) },
   'KeyValues.put': {
-    text: [({ kv }, v) => kv.put(v, 'v')], body: [({ kv }, v) => kv.put('k', v)],
-    options: ({ kv }, o) => kv.put('k', 'v', o), takes: ['ttl'],
+    text: [({ kv }, v) => kv.put(v, 'v')],
+    body: [({ kv }, v) => kv.put('k', v)],
+    options: ({ kv }, o) => kv.put('k', 'v', o),
+    takes: ['ttl'],
   },
   'Table.get': { text: [({ table }, v) => table.get(v)], options: ({ table }, o) => table.get('k', o) },
   'Table.put': {
-    text: [({ table }, v) => table.put(v, {})], json: [({ table }, v) => table.put('k', v)],
-    options: ({ table }, o) => table.put('k', {}, o), takes: ['ttl'],
+    text: [({ table }, v) => table.put(v, {})],
+    json: [({ table }, v) => table.put('k', v)],
+    options: ({ table }, o) => table.put('k', {}, o),
+    takes: ['ttl'],
   },
   'Table.insert': { json: [({ table }, v) => table.insert(v)], options: ({ table }, o) => table.insert({}, o) },
   'Table.patch': {
-    text: [({ table }, v) => table.patch(v, {})], json: [({ table }, v) => table.patch('k', { list: [v] })],
+    text: [({ table }, v) => table.patch(v, {})],
+    json: [({ table }, v) => table.patch('k', { list: [v] })],
     options: ({ table }, o) => table.patch('k', {}, o),
   },
   'Table.update': {
@@ -56,7 +62,8 @@ const CALLS = {
       ({ table }, v) => table.update('k', row => ({ ...row, list: [v] })),
       ({ table }, v) => table.update('k', row => void row.items.push(v)),
     ],
-    options: ({ table }, o) => table.update('k', () => ({}), o), takes: ['ttl'],
+    options: ({ table }, o) => table.update('k', () => ({}), o),
+    takes: ['ttl'],
   },
   'Table.ensure': { json: [({ table }, v) => table.ensure([v])], options: ({ table }, o) => table.ensure({}, o) },
   'Table.define': { json: [({ table }, v) => table.define([v])], options: ({ table }, o) => table.define({}, o) },
@@ -66,7 +73,8 @@ const CALLS = {
     options: ({ table }, o) => table.addColumn({ name: 'c' }, o),
   },
   'Table.dropColumn': {
-    text: [({ table }, v) => table.dropColumn(v)], options: ({ table }, o) => table.dropColumn('c', o),
+    text: [({ table }, v) => table.dropColumn(v)],
+    options: ({ table }, o) => table.dropColumn('c', o),
   },
   'Table.row': { textInJson: [({ table, run }, v) => run(table.row(v).put({}))] },
   'Indexes.create': {
@@ -76,7 +84,8 @@ const CALLS = {
   },
   'Indexes.list': { options: ({ table }, o) => table.indexes.list(o) },
   'Indexes.drop': {
-    text: [({ table }, v) => table.indexes.drop(v)], options: ({ table }, o) => table.indexes.drop('i', o),
+    text: [({ table }, v) => table.indexes.drop(v)],
+    options: ({ table }, o) => table.indexes.drop('i', o),
   },
   'RowSteps.exists': { json: [({ row, run }, v) => run(row.exists([v]))] },
   'RowSteps.atRevision': { json: [({ row, run }, v) => run(row.atRevision(v))] },
@@ -85,11 +94,14 @@ const CALLS = {
     json: [({ row, run }, v) => run(row.where('c', 'eq', v))],
   },
   'RowSteps.put': {
-    json: [({ row, run }, v) => run(row.put(v))], options: ({ row, run }, o) => run(row.put({}, o)), takes: ['ttl'],
+    json: [({ row, run }, v) => run(row.put(v))],
+    options: ({ row, run }, o) => run(row.put({}, o)),
+    takes: ['ttl'],
   },
   'RowSteps.patch': { json: [({ row, run }, v) => run(row.patch({ list: [v] }))] },
   'RowSteps.add': {
-    textInJson: [({ row, run }, v) => run(row.add(v, 1))], json: [({ row, run }, v) => run(row.add('c', [v]))],
+    textInJson: [({ row, run }, v) => run(row.add(v, 1))],
+    json: [({ row, run }, v) => run(row.add('c', [v]))],
   },
   'PatchSteps.set': {
     json: [
@@ -109,7 +121,8 @@ const CALLS = {
   'RaftCluster.follow': { options: ({ client }, o) => first(client.follow(o)), takes: ['table', 'prefix'] },
   'RaftCluster.lock': {
     text: [({ client }, v) => locked(client, v), ({ client }, v) => locked(client, 'l', { guard: [v] })],
-    options: ({ client }, o) => locked(client, 'l', o), takes: ['guardTable'],
+    options: ({ client }, o) => locked(client, 'l', o),
+    takes: ['guardTable'],
   },
   'RaftCluster.request': {
     json: [({ client }, v) => client.request('POST', '/v1/batch', { body: { items: [v] } })],
@@ -119,9 +132,22 @@ const CALLS = {
 
 /** These are internal, or take no key or value. `test/rxdb/stories.js` covers the documents of RxDB. */
 const OTHERS = [
-  'RaftCluster.session', 'RaftCluster.status', 'RaftCluster.as', 'RaftCluster.forgetToken', 'RaftCluster.token',
-  'Rows.revived', 'Rows.readRow', 'Rows.writeRow', 'Rows.pathOf', 'Table.revived', 'RowSteps.delete', 'Lock.release',
-  'Session.token', 'Session.tokenOfOtherSites', 'Session.restart', 'Session.observe',
+  'RaftCluster.session',
+  'RaftCluster.status',
+  'RaftCluster.as',
+  'RaftCluster.forgetToken',
+  'RaftCluster.token',
+  'Rows.revived',
+  'Rows.readRow',
+  'Rows.writeRow',
+  'Rows.pathOf',
+  'Table.revived',
+  'RowSteps.delete',
+  'Lock.release',
+  'Session.token',
+  'Session.tokenOfOtherSites',
+  'Session.restart',
+  'Session.observe',
 ]
 
 test('the property tests cover every public call', async () => {
@@ -221,29 +247,43 @@ for (const [name, { options, takes = [], ...slots }] of Object.entries(CALLS)) {
 }
 
 for (const [message, call] of [
-  ['value.lines[1]["unit price"] is NaN, which JSON cannot hold.',
-    ({ table }) => table.put('k', { lines: [0, { 'unit price': NaN }] })],
+  [
+    'value.lines[1]["unit price"] is NaN, which JSON cannot hold.',
+    ({ table }) => table.put('k', { lines: [0, { 'unit price': NaN }] }),
+  ],
   ['transaction.then[0].by is Infinity, which JSON cannot hold.', ({ run }) => run({ op: 'add', by: Infinity })],
   ['key must be a string, but is undefined.', ({ table }) => table.put(undefined, {})],
   ['value must be a string or bytes (use String or JSON.stringify), but is 42.', ({ kv }) => kv.put('k', 42)],
   ['patch is undefined, which JSON cannot hold.', ({ table }) => table.patch('k')],
   ['options.ifRevision must be an integer, but is null.', ({ kv }) => kv.delete('k', { ifRevision: null })],
-  ['options.idempotencyKey must be a string, but is an object of type Object.',
-    ({ table }) => table.insert({}, { idempotencyKey: { order: 1 } })],
-  ['options.lock must be a lock, but is an object of type Promise.',
-    ({ kv }) => kv.delete('k', { lock: Promise.resolve() })],
+  [
+    'options.idempotencyKey must be a string, but is an object of type Object.',
+    ({ table }) => table.insert({}, { idempotencyKey: { order: 1 } }),
+  ],
+  [
+    'options.lock must be a lock, but is an object of type Promise.',
+    ({ kv }) => kv.delete('k', { lock: Promise.resolve() }),
+  ],
   ['options.session must be a Session, but is a string.', ({ kv }) => kv.delete('k', { session: 'cookie' })],
   ['session must be a Session, but is a string.', ({ client }) => client.as('token', 'cookie')],
   ['options.dates must be an array, but is a string.', ({ client }) => client.table('t', { dates: 'placed' })],
   ['options.erase must be a boolean, but is a string.', ({ table }) => table.addColumn({ name: 'c' }, { erase: 'no' })],
-  ['options.headers must be a plain object, but is an object of type Headers.',
-    ({ client }) => client.request('DELETE', '/v1/kv/k', { headers: new Headers({ 'If-Match': '"1"' }) })],
-  ['The result of patch must be its argument or nothing, but is an object of type Promise.',
-    ({ table }) => table.patch('k', async () => undefined)],
-  ['patch passes steps and not the row, so it cannot assign or delete count. Use update.',
-    ({ table }) => table.patch('k', row => { row.count = 5 })],
-  ['patch passes steps and not the row, so it cannot assign or delete note. Use update.',
-    ({ table }) => table.patch('k', row => { delete row.note })],
+  [
+    'options.headers must be a plain object, but is an object of type Headers.',
+    ({ client }) => client.request('DELETE', '/v1/kv/k', { headers: new Headers({ 'If-Match': '"1"' }) }),
+  ],
+  [
+    'The result of patch must be its argument or nothing, but is an object of type Promise.',
+    ({ table }) => table.patch('k', async () => undefined),
+  ],
+  [
+    'patch passes steps and not the row, so it cannot assign or delete count. Use update.',
+    ({ table }) => table.patch('k', row => { row.count = 5 }),
+  ],
+  [
+    'patch passes steps and not the row, so it cannot assign or delete note. Use update.',
+    ({ table }) => table.patch('k', row => { delete row.note }),
+  ],
   ['by must be a number, but is undefined.', ({ row, run }) => run(row.add('c', undefined))],
 ]) {
   test(`an error says: ${message.slice(0, 55)}`, async () => {

@@ -69,11 +69,17 @@ for (const [name, script, code, outcome] of [
   ['a loss and the log\'s decision', [lost, problem(412, 'precondition-failed')], 'precondition-failed', 'not-applied'],
   ['a loss and a taken value', [lost, problem(409, 'unique-violation')], 'unique-violation', 'not-applied'],
   ['a later release\'s code', [problem(409, 'later')], 'later', 'not-applied'],
-  ['a later release\'s outcome', [problem(409, 'later', { outcome: 'partly' }), problem(403, 'forbidden')],
-    'outcome-unknown', 'unknown'],
   [
-    'a forced failover', [problem(504, 'commit-timeout', { outcome: 'unknown', field: 'Idempotency-Repeat' })],
-    'outcome-unknown', 'unknown',
+    'a later release\'s outcome',
+    [problem(409, 'later', { outcome: 'partly' }), problem(403, 'forbidden')],
+    'outcome-unknown',
+    'unknown',
+  ],
+  [
+    'a forced failover',
+    [problem(504, 'commit-timeout', { outcome: 'unknown', field: 'Idempotency-Repeat' })],
+    'outcome-unknown',
+    'unknown',
   ],
   ['a leaderless timeout', [problem(504, 'copies-timeout', { outcome: 'unknown' })], 'outcome-unknown', 'unknown'],
   ['an applied write and a 403', [applied, problem(403, 'forbidden')], 'durability-timeout', 'applied'],
@@ -332,7 +338,10 @@ test('a feed restarts rows that are compacted, and resumes its changes', async (
     }
   }, { code: 'compacted' })
   assert.deepEqual(seen, [
-    ['k5', undefined, true], ['k6', undefined, true], [undefined, '7@S', false], ['k7', '8@S', false],
+    ['k5', undefined, true],
+    ['k6', undefined, true],
+    [undefined, '7@S', false],
+    ['k7', '8@S', false],
     ['k8', '9@S', false],
   ])
   assert.deepEqual(each('search'), ['?from=0', '?from=0&resume=5%2Fkv%2Fk5', '?from=0', '?from=8', '?from=9'])

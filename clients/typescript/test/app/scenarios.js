@@ -64,8 +64,10 @@ async function indexes({ client, name }) {
   const range = { index: 'newest', where: [['customer', 'eq', 'null'], ['placed', 'ge', day(2)]] }
   const first = await orders.page({ ...range, order: 'desc', pageSize: 1 })
   const second = await orders.page({ ...range, order: 'desc', pageSize: 2, after: first.next })
-  equal([...first.items, ...second.items].map(({ key, value }) => [key, value.placed.getUTCDate()]),
-    [['a/1', 3], ['a/3', 2]])
+  equal(
+    [...first.items, ...second.items].map(({ key, value }) => [key, value.placed.getUTCDate()]),
+    [['a/1', 3], ['a/3', 2]],
+  )
   equal([second.next, await orders.count(range), await orders.count({ prefix: 'a/', start: 'a/2' })], [undefined, 2, 2])
   equal((await orders.get('b/1')).value.placed.getTime(), day(2).getTime())
   equal(await codeOf(orders.patch('b/1', { placed: new Date('soon') })), 'JSON has no value for Invalid Date.')
@@ -218,7 +220,10 @@ const failover = fault => async ({ client, control, name }) => {
 async function nearest({ nodes, control, name }) {
   const served = new Set()
   const client = new RaftCluster({
-    nodes: nodes[0], readFrom: 'nearest', token: await control('token', { role: 'write' }), timeout: TIMEOUT,
+    nodes: nodes[0],
+    readFrom: 'nearest',
+    token: await control('token', { role: 'write' }),
+    timeout: TIMEOUT,
     fetch(url, init) {
       if (init.method === 'GET' && url.includes('/v1/kv/')) served.add(new URL(url).origin)
       return fetch(url, init)
@@ -236,8 +241,15 @@ async function nearest({ nodes, control, name }) {
 
 export async function runAll(platform, control) {
   const scenarios = {
-    rows, indexes, updates, locks, revokedToken, rateLimit, nearest,
-    killedLeader: failover('kill'), frozenLeader: failover('freeze'),
+    rows,
+    indexes,
+    updates,
+    locks,
+    revokedToken,
+    rateLimit,
+    nearest,
+    killedLeader: failover('kill'),
+    frozenLeader: failover('freeze'),
   }
   const token = await control('token', { role: 'admin' })
   for (const [title, scenario] of Object.entries(scenarios)) {

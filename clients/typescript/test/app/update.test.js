@@ -26,21 +26,41 @@ const increment = value => ({ ...value, n: (value?.n ?? 0) + 1 })
 // JavaScript rounds A and B to the same number.
 const [A, B, C] = ['9007199254740993', '9007199254740992', '12345678901234567891']
 for (const [name, before, change, after] of [
-  ['long numbers', `{"id":${A},"x":1.10,"y":1.00000000000000000001,"n":1}`, increment,
-    `{"id":${A},"x":1.10,"y":1.00000000000000000001,"n":2}`],
+  [
+    'long numbers',
+    `{"id":${A},"x":1.10,"y":1.00000000000000000001,"n":1}`,
+    increment,
+    `{"id":${A},"x":1.10,"y":1.00000000000000000001,"n":2}`,
+  ],
   ['microseconds', '{"at":"2027-03-01T00:00:00.123456Z"}', increment, '{"at":"2027-03-01T00:00:00.123456Z","n":1}'],
-  ['a changed time', '{"at":"2027-03-01T00:00:00.123456Z"}', it => void it.at.setUTCDate(2),
-    '{"at":"2027-03-02T00:00:00.123Z"}'],
-  ['nulls and odd names', '{"b":null,"2":[ ],"__proto__":{"a\\"":"]},"}}', increment,
-    '{"b":null,"2":[],"__proto__":{"a\\"":"]},"},"n":1}'],
+  [
+    'a changed time',
+    '{"at":"2027-03-01T00:00:00.123456Z"}',
+    it => void it.at.setUTCDate(2),
+    '{"at":"2027-03-02T00:00:00.123Z"}',
+  ],
+  [
+    'nulls and odd names',
+    '{"b":null,"2":[ ],"__proto__":{"a\\"":"]},"}}',
+    increment,
+    '{"b":null,"2":[],"__proto__":{"a\\"":"]},"},"n":1}',
+  ],
   ['a removed field', `{"a":{"b":1,"c":${A}}}`, it => void delete it.a.b, `{"a":{"c":${A}}}`],
   ['a renamed number', `{"a":{"b":${C}}}`, it => ({ a: { c: it.a.b } }), `{"a":{"c":${C}}}`],
   ['a deep copy', `{"a":[${A},${B}]}`, it => increment(structuredClone(it)), `{"a":[${A},${B}],"n":1}`],
   ['a longer array', `{"a":[${A},${B}]}`, it => void it.a.unshift(1), `{"a":[1,${A},${B}]}`],
-  ['reordered objects', `{"a":[{"id":${A}},{"id":${B}}]}`, it => void (it.a.reverse()[0].n = 1),
-    `{"a":[{"id":${B},"n":1},{"id":${A}}]}`],
-  ['copied elements', `{"a":[{"id":${A},"x":1.0},{"id":${C}}]}`, it => ({ a: it.a.map(increment) }),
-    `{"a":[{"id":${A},"x":1.0,"n":1},{"id":${C},"n":1}]}`],
+  [
+    'reordered objects',
+    `{"a":[{"id":${A}},{"id":${B}}]}`,
+    it => void (it.a.reverse()[0].n = 1),
+    `{"a":[{"id":${B},"n":1},{"id":${A}}]}`,
+  ],
+  [
+    'copied elements',
+    `{"a":[{"id":${A},"x":1.0},{"id":${C}}]}`,
+    it => ({ a: it.a.map(increment) }),
+    `{"a":[{"id":${A},"x":1.0,"n":1},{"id":${C},"n":1}]}`,
+  ],
   ['an async function', '{"n":1}', async it => increment(it), '{"n":2}'],
 ]) {
   test(`an update stores only its change: ${name}`, async () => {
@@ -53,8 +73,12 @@ for (const [name, before, change, after] of [
 const failure = new SyntaxError('of the function')
 for (const [name, before, change, error] of [
   ['can\'t tell which number is left', `{"a":[${A},${B}]}`, it => void it.a.shift(), RangeError],
-  ['can\'t tell which object was copied', `{"a":[{"id":${A}},{"id":${B}}]}`, it => ({ a: it.a.map(increment) }),
-    RangeError],
+  [
+    'can\'t tell which object was copied',
+    `{"a":[{"id":${A}},{"id":${B}}]}`,
+    it => ({ a: it.a.map(increment) }),
+    RangeError,
+  ],
   ['gets a number', '{"n":1}', it => it.n++, TypeError],
   ['gets null', '{"n":1}', () => null, TypeError],
   ['gets the part that was assigned', '{"n":1}', it => it.address = { city: 'Oslo' }, TypeError],
@@ -77,8 +101,10 @@ test('an update writes nothing if its function returns and changes nothing', asy
 test('an update reads again after a conflict, but not after a lost response', async () => {
   const { table, sent, puts } = scripted(absent, changed, row('{"n":7}'), lost, written)
   assert.deepEqual(await table.update('k', increment), { key: 'k', value: { n: 8 }, revision: 9 })
-  assert.deepEqual([puts('body'), puts('if-none-match'), puts('if-match')],
-    [['{"n":1}', '{"n":8}', '{"n":8}'], ['*', undefined, undefined], [undefined, '"5"', '"5"']])
+  assert.deepEqual(
+    [puts('body'), puts('if-none-match'), puts('if-match')],
+    [['{"n":1}', '{"n":8}', '{"n":8}'], ['*', undefined, undefined], [undefined, '"5"', '"5"']],
+  )
   const [first, second, third] = puts('idempotency-key')
   assert.deepEqual([first === second, second === third, sent[0]['raft-consistency']], [false, true, 'linearizable'])
 })

@@ -11,7 +11,8 @@ const [url, firstSeed = 1, runs = 4] = process.argv.slice(2)
 const names = ['a', 'b']
 const schema = { version: 0, primaryKey: 'id', type: 'object', properties: { id: { type: 'string', maxLength: 100 } } }
 const columns = [
-  ...names.map(name => ({ name, type: 'string', default: '' })), { name: 'hours', type: 'number', default: 0 },
+  ...names.map(name => ({ name, type: 'string', default: '' })),
+  { name: 'hours', type: 'number', default: 0 },
 ]
 const turn = () => new Promise(resolve => setTimeout(resolve, 2))
 
@@ -75,7 +76,8 @@ async function run(seed) {
     }
   }
   const stored = async () => Object.fromEntries(
-    (await request('GET', `/v1/tables/${table}/rows`)).items.map(({ key, value }) => [key, value]))
+    (await request('GET', `/v1/tables/${table}/rows`)).items.map(({ key, value }) => [key, value]),
+  )
   await until(`the cluster, seed ${seed}`, stored, expected)
   for (const device of devices) {
     await until(`device ${device.name}, seed ${seed}`, device.rows, expected)
@@ -110,7 +112,11 @@ async function openDevice(name, table) {
 
   function start() {
     device.replication = replicateRaftCluster({
-      client, collection: todos, table, retryTime: 1, onRefused: ({ code }) => device.refused.push(code),
+      client,
+      collection: todos,
+      table,
+      retryTime: 1,
+      onRefused: ({ code }) => device.refused.push(code),
     })
   }
 

@@ -24,7 +24,14 @@ async function openTab(name) {
 }
 
 const replicate = (collection, prefix, options) => replicateRaftCluster({
-  client: admin, collection, table: 't', prefix, retryTime: 50, waitForLeadership: false, onRefused() {}, ...options,
+  client: admin,
+  collection,
+  table: 't',
+  prefix,
+  retryTime: 50,
+  waitForLeadership: false,
+  onRefused() {},
+  ...options,
 })
 
 const clientOf = user => new RaftCluster({

@@ -8,7 +8,9 @@ import { getRxStorageMemory } from 'rxdb/plugins/storage-memory'
 const url = process.argv[2]
 const JSON_TYPE = { 'Content-Type': 'application/json' }
 const schema = {
-  version: 0, primaryKey: 'id', type: 'object',
+  version: 0,
+  primaryKey: 'id',
+  type: 'object',
   properties: { id: { type: 'string', maxLength: 100 }, title: { type: 'string' }, done: { type: 'boolean' } },
 }
 
@@ -44,7 +46,12 @@ async function device(name, table = 'todos', prefix = 'ada/', options = {}, curr
   })
   state.client = client
   const replicate = () => replicateRaftCluster({
-    client, collection: todos, table, prefix, retryTime: 50, ...options,
+    client,
+    collection: todos,
+    table,
+    prefix,
+    retryTime: 50,
+    ...options,
     onRefused: (refusal, doc) => state.refused.push(`${refusal.code}:${doc.title}`),
   })
   state.start = () => {
