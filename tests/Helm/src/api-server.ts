@@ -3,8 +3,8 @@ import type { ChildProcess } from 'node:child_process'
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Resource } from './objects.js'
-import { kill, scratch, send, start, until } from './programs.js'
+import type { Resource } from './objects.ts'
+import { kill, scratch, send, start, until } from './programs.ts'
 
 const url = 'https://127.0.0.1:6443'
 const token = randomUUID()
@@ -26,13 +26,24 @@ export async function startApiServer(
     clusters: [{ name: 'test', cluster: { server: url, 'certificate-authority': certificate } }],
     users: [{ name: 'admin', user: { token } }],
   }), { mode: 0o600 })
-  servers.push(start('etcd', ['--data-dir=etcd', '--unsafe-no-fsync', '--listen-client-urls=http://127.0.0.1:2379',
-    '--advertise-client-urls=http://127.0.0.1:2379']))
+  servers.push(start('etcd', [
+    '--data-dir=etcd',
+    '--unsafe-no-fsync',
+    '--listen-client-urls=http://127.0.0.1:2379',
+    '--advertise-client-urls=http://127.0.0.1:2379',
+  ]))
   servers.push(start('kube-apiserver', [
-    '--etcd-servers=http://127.0.0.1:2379', '--bind-address=127.0.0.1', '--advertise-address=127.0.0.1',
-    '--endpoint-reconciler-type=none', '--cert-dir=.', '--token-auth-file=tokens', '--authorization-mode=RBAC',
-    '--service-cluster-ip-range=10.96.0.0/16', '--service-account-issuer=https://127.0.0.1',
-    '--service-account-key-file=accounts.key', '--service-account-signing-key-file=accounts.key',
+    '--etcd-servers=http://127.0.0.1:2379',
+    '--bind-address=127.0.0.1',
+    '--advertise-address=127.0.0.1',
+    '--endpoint-reconciler-type=none',
+    '--cert-dir=.',
+    '--token-auth-file=tokens',
+    '--authorization-mode=RBAC',
+    '--service-cluster-ip-range=10.96.0.0/16',
+    '--service-account-issuer=https://127.0.0.1',
+    '--service-account-key-file=accounts.key',
+    '--service-account-signing-key-file=accounts.key',
     ...options,
   ]))
   await until(() => call('GET', '/readyz'))

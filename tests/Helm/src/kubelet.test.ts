@@ -3,11 +3,11 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test, type TestContext } from 'node:test'
-import { stopApiServer } from './api-server.js'
-import { describeFailure, eventually, kubectl, machine, startKubernetes } from './kubernetes.js'
-import { root, run, scratch, start } from './programs.js'
-import { chart } from './release.js'
-import { connect, Writer } from './writers.js'
+import { stopApiServer } from './api-server.ts'
+import { describeFailure, eventually, kubectl, machine, startKubernetes } from './kubernetes.ts'
+import { root, run, scratch, start } from './programs.ts'
+import { chart } from './release.ts'
+import { connect, Writer } from './writers.ts'
 
 const page = readFileSync(join(root, 'docs/operate/helm.md'), 'utf8')
 const identity = await run('age-keygen', [])
@@ -27,17 +27,31 @@ before(() => startAll().catch(fail))
 after(stopApiServer)
 
 async function startAll(): Promise<void> {
-  writeFileSync(oneMachine,
-    JSON.stringify({ spread: { hosts: 'preferred' }, resources: { requests: { cpu: '100m', memory: '256Mi' } } }))
+  writeFileSync(
+    oneMachine,
+    JSON.stringify({ spread: { hosts: 'preferred' }, resources: { requests: { cpu: '100m', memory: '256Mi' } } }),
+  )
   mkdirSync(join(scratch, 's3/vault'), { recursive: true })
-  start('rclone', ['serve', 's3', 's3', '--config=/dev/null', `--addr=${machine}:9000`,
-    '--auth-key=test-key,test-secret']).unref()
+  start('rclone', [
+    'serve',
+    's3',
+    's3',
+    '--config=/dev/null',
+    `--addr=${machine}:9000`,
+    '--auth-key=test-key,test-secret',
+  ]).unref()
   const version = /^appVersion: "?([^"\n]+)/m.exec(await run('helm', ['show', 'chart', chart]))?.[1]
   await startKubernetes(`registry.example/raftcluster-node:${version}`)
   await kubectl('create', 'namespace', 'raftcluster')
   await kubectl('label', 'namespace', 'raftcluster', 'pod-security.kubernetes.io/enforce=restricted')
-  await kubectl('create', 'secret', 'generic', 'backups', `--from-literal=identity=${identity}`,
-    '--from-literal=credentials=[default]\naws_access_key_id = test-key\naws_secret_access_key = test-secret\n')
+  await kubectl(
+    'create',
+    'secret',
+    'generic',
+    'backups',
+    `--from-literal=identity=${identity}`,
+    '--from-literal=credentials=[default]\naws_access_key_id = test-key\naws_secret_access_key = test-secret\n',
+  )
 }
 
 const raftctl = (pod: number, command: string) =>
@@ -45,8 +59,12 @@ const raftctl = (pod: number, command: string) =>
 const helm = (values: object, ...args: string[]) =>
   run('helm', [...args, 'raftcluster', chart, '--namespace=raftcluster', '--values=-'], JSON.stringify(values))
 const upgrade = (values: object) => helm(values, 'upgrade', '--reuse-values')
-const podIds = async () => (await kubectl('get', 'pods', '--selector=app.kubernetes.io/name=raftcluster',
-  '--output=jsonpath={.items[*].metadata.uid}')).split(' ')
+const podIds = async () => (await kubectl(
+  'get',
+  'pods',
+  '--selector=app.kubernetes.io/name=raftcluster',
+  '--output=jsonpath={.items[*].metadata.uid}',
+)).split(' ')
 
 /** Runs the page's block that has this text. */
 async function follow(text: string): Promise<void> {
@@ -107,8 +125,10 @@ function step(name: string, body: (context: TestContext) => Promise<void>): void
 
 step('an installation has three voters, and requires a token', async context => {
   await follow('helm install')
-  await assert.rejects(kubectl('exec', 'raftcluster-0', '--', 'env', '--unset=RAFT_TOKEN_FILE', 'raftctl', 'get', 'a'),
-    /exit code 6/)
+  await assert.rejects(
+    kubectl('exec', 'raftcluster-0', '--', 'env', '--unset=RAFT_TOKEN_FILE', 'raftctl', 'get', 'a'),
+    /exit code 6/,
+  )
   await raftctl(0, 'table create orders')
   await raftctl(0, 'table create carts --leaderless n=3')
   await underWrites(context, 3, () => Promise.resolve())

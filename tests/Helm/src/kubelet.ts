@@ -6,9 +6,9 @@ import { connect, createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { stringify } from 'yaml'
-import { decode, type Container, type Job, type PodSpec, type Volume } from './objects.js'
-import { root, run, scratch, send, until, type Response } from './programs.js'
-import type { Release } from './release.js'
+import { decode, type Container, type Job, type PodSpec, type Volume } from './objects.ts'
+import { root, run, scratch, send, until, type Response } from './programs.ts'
+import type { Release } from './release.ts'
 
 /** The tests' own address in the pods' network. The service for clients listens there. */
 export const gateway = '10.244.0.1'
@@ -39,8 +39,10 @@ export class Kubelet {
   private readonly containers = new Map<number, Container>()
   private readonly hosts = join(scratch, 'hosts')
   private readonly service: Server
+  private readonly release: Release
 
-  constructor(private readonly release: Release) {
+  constructor(release: Release) {
+    this.release = release
     const domain = `${release.namespace}.svc`
     const names = nodeSlots.map(slot => `${addressOf(slot)} raftcluster-${slot}.raftcluster-nodes.${domain}\n`)
     writeFileSync(this.hosts, `127.0.0.1 localhost\n${gateway} raftcluster.${domain}\n${names.join('')}`)
@@ -48,7 +50,8 @@ export class Kubelet {
       client.on('error', () => undefined)
       Promise.any(nodeSlots.map(slot => this.passes(slot, 'readinessProbe').then(() => addressOf(slot)))).then(
         address => pipeline(client, connect(8001, address), client, () => undefined),
-        () => client.resetAndDestroy())
+        () => client.resetAndDestroy(),
+      )
     }).listen(8001, gateway)
   }
 

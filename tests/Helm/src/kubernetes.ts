@@ -2,8 +2,8 @@
 import { cpSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { apply, certificate, kubeconfig, startApiServer } from './api-server.js'
-import { run, scratch, start, until } from './programs.js'
+import { apply, certificate, kubeconfig, startApiServer } from './api-server.ts'
+import { run, scratch, start, until } from './programs.ts'
 
 /** The machine's address, which tests/Helm/machine sets. */
 export const machine = '10.200.0.1'
@@ -22,12 +22,25 @@ export async function startKubernetes(image: string): Promise<void> {
   await Promise.all([startApiServer(['--kubelet-preferred-address-types=InternalIP']), startContainerd(image)])
   const access = `--kubeconfig=${kubeconfig}`
   const alone = [access, '--leader-elect=false', '--secure-port=0']
-  serve('kube-controller-manager', ...alone, '--service-account-private-key-file=accounts.key',
-    `--root-ca-file=${certificate}`, '--flex-volume-plugin-dir=/run/volume-plugins')
+  serve(
+    'kube-controller-manager',
+    ...alone,
+    '--service-account-private-key-file=accounts.key',
+    `--root-ca-file=${certificate}`,
+    '--flex-volume-plugin-dir=/run/volume-plugins',
+  )
   serve('kube-scheduler', ...alone)
   // The zeros leave the kernel's settings as they are.
-  serve('kube-proxy', access, '--proxy-mode=nftables', `--cluster-cidr=${podNetwork}`, '--oom-score-adj=0',
-    '--conntrack-max-per-core=0', '--conntrack-tcp-timeout-established=0', '--conntrack-tcp-timeout-close-wait=0')
+  serve(
+    'kube-proxy',
+    access,
+    '--proxy-mode=nftables',
+    `--cluster-cidr=${podNetwork}`,
+    '--oom-score-adj=0',
+    '--conntrack-max-per-core=0',
+    '--conntrack-tcp-timeout-established=0',
+    '--conntrack-tcp-timeout-close-wait=0',
+  )
   startKubelet()
   startDns()
   await createVolumes(16)
@@ -64,8 +77,10 @@ function write(name: string, text: string, mode = 0o600): string {
 
 async function startContainerd(image: string): Promise<void> {
   const ipam = { type: 'host-local', subnet: podNetwork, routes: [{ dst: '0.0.0.0/0' }] }
-  const network = write('cni/pods.conflist',
-    JSON.stringify({ cniVersion: '0.4.0', name: 'pods', plugins: [{ type: 'ptp', ipam }] }))
+  const network = write(
+    'cni/pods.conflist',
+    JSON.stringify({ cniVersion: '0.4.0', name: 'pods', plugins: [{ type: 'ptp', ipam }] }),
+  )
   const runtime = write('runtime', '#!/bin/sh\nexec crun --cgroup-manager=disabled "$@"\n', 0o700)
   const plugins = join(await run('which', ['crun']), '../../lib/cni')
   serve('containerd', '--config', write('containerd.toml', `version = 2
@@ -87,7 +102,12 @@ async function startContainerd(image: string): Promise<void> {
 }
 
 function startKubelet(): void {
-  serve('kubelet', `--kubeconfig=${kubeconfig}`, `--node-ip=${machine}`, '--housekeeping-interval=60s', '--config',
+  serve(
+    'kubelet',
+    `--kubeconfig=${kubeconfig}`,
+    `--node-ip=${machine}`,
+    '--housekeeping-interval=60s',
+    '--config',
     write('kubelet.json', JSON.stringify({
       apiVersion: 'kubelet.config.k8s.io/v1beta1',
       kind: 'KubeletConfiguration',
@@ -109,7 +129,8 @@ function startKubelet(): void {
       imageGCHighThresholdPercent: 100,
       evictionHard: { 'memory.available': '1Mi' },
       localStorageCapacityIsolation: false,
-    })))
+    })),
+  )
 }
 
 /** Caches as kubeadm's CoreDNS does, so a new pod's name has its old address for a while. */

@@ -5,11 +5,11 @@ import { generateKeyPairSync, sign } from 'node:crypto'
 import { mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { apply, startApiServer, stopApiServer } from './api-server.js'
-import { createNetwork, gateway, image, Kubelet } from './kubelet.js'
-import { decode, find, type Job, type PodSpec, type Resource } from './objects.js'
-import { kill, run, scratch, send, start, until } from './programs.js'
-import { Release } from './release.js'
+import { apply, startApiServer, stopApiServer } from './api-server.ts'
+import { createNetwork, gateway, image, Kubelet } from './kubelet.ts'
+import { decode, find, type Job, type PodSpec, type Resource } from './objects.ts'
+import { kill, run, scratch, send, start, until } from './programs.ts'
+import { Release } from './release.ts'
 
 const identity = await run('age-keygen', [])
 const signingKey = generateKeyPairSync('ec', { namedCurve: 'P-256' })
@@ -29,8 +29,14 @@ let kubelet: Kubelet
 before(async () => {
   await createNetwork()
   mkdirSync(join(scratch, 's3/vault'), { recursive: true })
-  bucket = start('rclone', ['serve', 's3', 's3', '--config=/dev/null', `--addr=${gateway}:9000`,
-    '--auth-key=test-key,test-secret'])
+  bucket = start('rclone', [
+    'serve',
+    's3',
+    's3',
+    '--config=/dev/null',
+    `--addr=${gateway}:9000`,
+    '--auth-key=test-key,test-secret',
+  ])
   await startApiServer()
 })
 after(() => Promise.all([kill(bucket), stopApiServer()]))

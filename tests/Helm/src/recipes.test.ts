@@ -7,11 +7,11 @@ import { readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, before, test } from 'node:test'
-import { kubeconfig, startApiServer, stopApiServer } from './api-server.js'
-import { addressOf, createNetwork, gateway, image, Kubelet } from './kubelet.js'
-import { decode } from './objects.js'
-import { root, scratch, send, until } from './programs.js'
-import { Release } from './release.js'
+import { kubeconfig, startApiServer, stopApiServer } from './api-server.ts'
+import { addressOf, createNetwork, gateway, image, Kubelet } from './kubelet.ts'
+import { decode } from './objects.ts'
+import { root, scratch, send, until } from './programs.ts'
+import { Release } from './release.ts'
 
 const pods = [0, 1, 2]
 let release: Release
@@ -33,8 +33,10 @@ after(async () => {
 })
 
 const secret = async (name: string, key: string) => decode(await release.get('Secret', `raftcluster-${name}`), key)
-const statusWith = async (ca: string, token: string) => (await send(`https://${gateway}:8001/v1/kv/step`,
-  { ca, servername: 'raftcluster.raftcluster.svc', headers: { authorization: `Bearer ${token}` } })).status
+const statusWith = async (ca: string, token: string) => (await send(
+  `https://${gateway}:8001/v1/kv/step`,
+  { ca, servername: 'raftcluster.raftcluster.svc', headers: { authorization: `Bearer ${token}` } },
+)).status
 
 /** Runs a section's commands. In each pause the pods get the secrets in turn, and all must go on taking writes. */
 async function follow(heading: string): Promise<void> {
@@ -43,8 +45,11 @@ async function follow(heading: string): Promise<void> {
   const standIns = `sleep() { echo PAUSE; read -r; }
     raftctl() { ${join(root, '.ci/podman')} run --rm --network none --user 0 --volume "$PWD:/data" --workdir /data \\
       --entrypoint raftctl ${image.repository}:${image.tag} "$@"; }\n`
-  const shell = spawn('bash', ['-eo', 'pipefail', '-c', standIns + commands],
-    { cwd: scratch, env: { ...process.env, KUBECONFIG: kubeconfig }, stdio: ['pipe', 'pipe', 'inherit'] })
+  const shell = spawn(
+    'bash',
+    ['-eo', 'pipefail', '-c', standIns + commands],
+    { cwd: scratch, env: { ...process.env, KUBECONFIG: kubeconfig }, stdio: ['pipe', 'pipe', 'inherit'] },
+  )
   const ended = once(shell, 'exit')
   for await (const line of createInterface(shell.stdout)) {
     if (line !== 'PAUSE') continue
@@ -62,8 +67,10 @@ async function follow(heading: string): Promise<void> {
 async function uses(pod: number): Promise<void> {
   const ca = await secret('tls', 'ca.crt')
   const token = (await secret('admin', 'token')).split('\n').at(-1)
-  const { status, body } = await send(`https://${addressOf(pod)}:8001/v1/node`,
-    { ca, servername: 'raftcluster.raftcluster.svc', headers: { authorization: `Bearer ${token}` } })
+  const { status, body } = await send(
+    `https://${addressOf(pod)}:8001/v1/node`,
+    { ca, servername: 'raftcluster.raftcluster.svc', headers: { authorization: `Bearer ${token}` } },
+  )
   assert.equal(status, 200)
   const { certificate } = JSON.parse(body) as { certificate: { notAfter: string, trustedAuthorities: string[] } }
   assert.equal(certificate.trustedAuthorities.length, ca.split('BEGIN').length - 1)

@@ -1,8 +1,8 @@
 import { copyFileSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { apply, call, certificate, kubeconfig, pathOf } from './api-server.js'
-import { find, parse, type Job, type PodSpec, type Resource, type StatefulSet } from './objects.js'
-import { run, scratch } from './programs.js'
+import { apply, call, certificate, kubeconfig, pathOf } from './api-server.ts'
+import { find, parse, type Job, type PodSpec, type Resource, type StatefulSet } from './objects.ts'
+import { run, scratch } from './programs.ts'
 
 export const chart = 'deploy/helm/raftcluster'
 
@@ -13,7 +13,11 @@ export async function template(values: object, ...args: string[]): Promise<Resou
 
 /** A release with the name raftcluster, in a namespace that enforces the strictest pod security level. */
 export class Release {
-  private constructor(readonly namespace: string) {}
+  readonly namespace: string
+
+  private constructor(namespace: string) {
+    this.namespace = namespace
+  }
 
   static async prepare(namespace: string): Promise<Release> {
     const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' }
@@ -43,8 +47,15 @@ export class Release {
     const { status } = JSON.parse(await call('POST', path, { spec: {} })) as { status: { token: string } }
     writeFileSync(join(account, 'token'), status.token)
     copyFileSync(certificate, join(account, 'ca.crt'))
-    return run('env', [...env.map(({ name, value = this.namespace }) => `${name}=${value}`), `ACCOUNT=${account}`,
-      'KUBERNETES_SERVICE_HOST=127.0.0.1', 'KUBERNETES_SERVICE_PORT=6443', 'sh', '-c', args[0].split('$$').join('$')])
+    return run('env', [
+      ...env.map(({ name, value = this.namespace }) => `${name}=${value}`),
+      `ACCOUNT=${account}`,
+      'KUBERNETES_SERVICE_HOST=127.0.0.1',
+      'KUBERNETES_SERVICE_PORT=6443',
+      'sh',
+      '-c',
+      args[0].split('$$').join('$'),
+    ])
   }
 
   /** Its objects, or its hooks, as Helm has rendered them. */
@@ -76,8 +87,10 @@ export class Release {
     const name = `raftcluster-${ordinal}`
     const claimName = `data-${name}`
     const { template, volumeClaimTemplates: [claim] } = (await this.statefulSet()).spec
-    await apply(this.namespace,
-      { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: claimName }, spec: claim.spec })
+    await apply(
+      this.namespace,
+      { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: claimName }, spec: claim.spec },
+    )
     template.spec.volumes.push({ name: claim.metadata.name, persistentVolumeClaim: { claimName } })
     await this.get('Pod', name).then(() => this.delete('Pod', name), () => undefined)
     return this.createPod(name, template)
@@ -88,7 +101,10 @@ export class Release {
     const state = { waiting: { reason: 'CrashLoopBackOff' } }
     const status = { name: 'node', ready: false, restartCount: 1, state, lastState: { terminated: { exitCode } } }
     const path = pathOf(this.namespace, 'v1', 'Pod', `raftcluster-${ordinal}`)
-    await call('PATCH', `${path}/status?fieldManager=kubelet`,
-      { apiVersion: 'v1', kind: 'Pod', status: { containerStatuses: [status] } })
+    await call(
+      'PATCH',
+      `${path}/status?fieldManager=kubelet`,
+      { apiVersion: 'v1', kind: 'Pod', status: { containerStatuses: [status] } },
+    )
   }
 }

@@ -4,10 +4,10 @@ import { X509Certificate } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { apply, call, pathOf, startApiServer, stopApiServer } from './api-server.js'
-import { decode, find, parse, variable, type Job } from './objects.js'
-import { root, until } from './programs.js'
-import { Release, template } from './release.js'
+import { apply, call, pathOf, startApiServer, stopApiServer } from './api-server.ts'
+import { decode, find, parse, variable, type Job } from './objects.ts'
+import { root, until } from './programs.ts'
+import { Release, template } from './release.ts'
 
 before(() => startApiServer())
 after(stopApiServer)
@@ -148,15 +148,21 @@ test('nodes that were scaled away by hand are still members', async () => {
   await release.deploy({ replicas: 5 })
   await createPods(release)
   const path = pathOf(release.namespace, 'apps/v1', 'StatefulSet', 'raftcluster')
-  await call('PATCH', `${path}?fieldManager=kubectl&force=true`,
-    { apiVersion: 'apps/v1', kind: 'StatefulSet', spec: { replicas: 3 } })
+  await call(
+    'PATCH',
+    `${path}?fieldManager=kubectl&force=true`,
+    { apiVersion: 'apps/v1', kind: 'StatefulSet', spec: { replicas: 3 } },
+  )
   await assert.rejects(release.deploy(), /The cluster has 5 nodes/)
 })
 
 test('the API server accepts the objects and pods of every optional value', async () => {
   // These definitions accept any content. values.test.ts checks that against the real schemas.
-  for (const [group, kind] of [['cert-manager.io', 'Certificate'], ['monitoring.coreos.com', 'ServiceMonitor'],
-    ['monitoring.coreos.com', 'PrometheusRule']]) {
+  for (const [group, kind] of [
+    ['cert-manager.io', 'Certificate'],
+    ['monitoring.coreos.com', 'ServiceMonitor'],
+    ['monitoring.coreos.com', 'PrometheusRule'],
+  ]) {
     const plural = `${kind.toLowerCase()}s`
     const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } }
     const versions = [{ name: 'v1', served: true, storage: true, schema }]

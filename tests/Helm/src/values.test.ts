@@ -8,9 +8,9 @@ import { Certificate } from '@kubernetes-models/cert-manager/cert-manager.io/v1/
 import { PrometheusRule } from '@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1/PrometheusRule'
 import { ServiceMonitor } from '@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1/ServiceMonitor'
 import { parse as parseYaml } from 'yaml'
-import { decode, find, variable, type Resource, type StatefulSet } from './objects.js'
-import { root, run } from './programs.js'
-import { chart, template } from './release.js'
+import { decode, find, variable, type Resource, type StatefulSet } from './objects.ts'
+import { root, run } from './programs.ts'
+import { chart, template } from './release.ts'
 
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 const everything = await template({}, '--values=tests/Helm/everything.yaml')
@@ -66,7 +66,9 @@ test('each pod finds its priority in the file with its name', async () => {
   const objects = await template({ ...ownSecrets, priorities: [200, 0] })
   const files = find(objects, 'ConfigMap', 'raftcluster-priorities').data
   assert.deepEqual(
-    [0, 1, 2, 8].map(pod => files?.[`raftcluster-${pod}.json`]), ['{"priority":200}', '{"priority":0}', '{}', '{}'])
+    [0, 1, 2, 8].map(pod => files?.[`raftcluster-${pod}.json`]),
+    ['{"priority":200}', '{"priority":0}', '{}', '{}'],
+  )
   assert.equal(variable(find(objects, 'StatefulSet'), 'RAFT_CONFIG'), '/etc/raftcluster/priorities/$(RAFT_NODE).json')
 })
 
@@ -109,8 +111,15 @@ test('the usual values of charts reach the objects', async () => {
   assert.ok(objects.every(object => object.metadata.name.startsWith('db') && object.kind !== 'PodDisruptionBudget'))
   find(objects, 'ServiceAccount', 'db')
   const pod = JSON.stringify(find<StatefulSet>(objects, 'StatefulSet').spec.template)
-  for (const text of ['"team":"a"', 'nodeAffinity', 'podAntiAffinity', '"serviceAccountName":"db"', '"runAsUser":7',
-    '"failureThreshold":6,"periodSeconds":10', '"readOnlyRootFilesystem":true']) {
+  for (const text of [
+    '"team":"a"',
+    'nodeAffinity',
+    'podAntiAffinity',
+    '"serviceAccountName":"db"',
+    '"runAsUser":7',
+    '"failureThreshold":6,"periodSeconds":10',
+    '"readOnlyRootFilesystem":true',
+  ]) {
     assert.ok(pod.includes(text), text)
   }
   assert.match(JSON.stringify(find(objects, 'Service', 'db')), /"appProtocol":"https"/)
@@ -120,7 +129,8 @@ test('values stay the text that they were', () => {
   const config = find(everything, 'ConfigMap', 'raftcluster').data
   assert.deepEqual(
     [config?.RAFT_IDEMPOTENCY_KEYS, config?.RAFT_ETCD_METRICS, config?.RAFT_SITE, config?.RAFT_AUDIT_LOG],
-    ['3000000', 'true', '007', '/data/a: "b" # $(RAFT_NODE) {{ c }}'])
+    ['3000000', 'true', '007', '/data/a: "b" # $(RAFT_NODE) {{ c }}'],
+  )
   assert.equal(variable(find(everything, 'StatefulSet'), 'RAFT_BACKUP_URL'), 's3://vault/a, $$(RAFT_NODE)')
   assert.match(find(everything, 'ConfigMap', 'raftcluster-issuers').data?.['shop.json'] ?? '', /"on":\["notes/)
 })

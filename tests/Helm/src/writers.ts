@@ -1,9 +1,9 @@
 // Clients that write rows through the chart's service, and remember which of them the cluster has acknowledged.
 import assert from 'node:assert/strict'
 import { setTimeout } from 'node:timers/promises'
-import { eventually, kubectl } from './kubernetes.js'
-import { decode, type Resource } from './objects.js'
-import { send, type Response } from './programs.js'
+import { eventually, kubectl } from './kubernetes.ts'
+import { decode, type Resource } from './objects.ts'
+import { send, type Response } from './programs.ts'
 
 export type Client = (method: string, path: string, body?: string) => Promise<Response>
 
@@ -22,10 +22,13 @@ export async function connect(): Promise<Client> {
 }
 
 export class Writer {
+  readonly table: string
   private readonly acknowledged: string[] = []
   private written = 0
 
-  constructor(readonly table: string) {}
+  constructor(table: string) {
+    this.table = table
+  }
 
   /** Writes new rows before, during and after a procedure, and says what became of them. It repeats no request. */
   async during(client: Client, procedure: () => Promise<void>): Promise<string> {
@@ -57,8 +60,11 @@ export class Writer {
     const rows = list.split('\n').filter(Boolean).map(line => JSON.parse(line) as { key: string, value: object })
     const values = new Map(rows.map(({ key, value }) => [key, JSON.stringify(value)]))
     const lost = this.acknowledged.filter(key => values.get(key) !== rowOf(key))
-    assert.equal(lost.length, 0,
-      `${this.table} lacks ${lost.length} of ${this.acknowledged.length} rows: ${lost.slice(0, 20).join()}`)
+    assert.equal(
+      lost.length,
+      0,
+      `${this.table} lacks ${lost.length} of ${this.acknowledged.length} rows: ${lost.slice(0, 20).join()}`,
+    )
   }
 
   private async write(client: Client): Promise<string> {
