@@ -109,7 +109,7 @@ public sealed class ChaosTests
 
     private static async Task<string?> DownAsync(PrometheusServer prometheus) =>
         await prometheus.QueryAsync("up == 0") is [var sample]
-            ? JsonDocument.Parse(sample.Labels).RootElement.GetProperty("instance").GetString()
+            ? JsonElement.Parse(sample.Labels).GetProperty("instance").GetString()
             : null;
 
     /// <summary>The first query of a panel of the dashboard about chaos runs.</summary>

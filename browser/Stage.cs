@@ -98,9 +98,9 @@ internal sealed class Stage : IAsyncDisposable
             Cancellation
         );
         answer.EnsureSuccessStatusCode();
-        return JsonDocument
+        return JsonElement
             .Parse(await answer.Content.ReadAsStringAsync(Cancellation))
-            .RootElement.GetProperty("revision")
+            .GetProperty("revision")
             .GetInt64();
     }
 
@@ -214,7 +214,7 @@ internal sealed class Stage : IAsyncDisposable
         start.Environment["RAFT_ELECTION_TIMEOUT"] = "5s";
         _up = Process.Start(start)!;
         var line = await _up.StandardOutput.ReadLineAsync(Cancellation).AsTask().WaitAsync(_hang, Cancellation);
-        var ready = JsonDocument.Parse(line ?? throw new InvalidOperationException("raftctl up ended")).RootElement;
+        var ready = JsonElement.Parse(line ?? throw new InvalidOperationException("raftctl up ended"));
         Nodes =
         [
             .. ready

@@ -40,7 +40,10 @@ internal sealed class CacheRun(TimeSpan time, byte[] value)
         }
         catch (Win32Exception missing)
         {
-            await Console.Error.WriteLineAsync($"redis-server must be on the PATH: {missing.Message}");
+            await Console.Error.WriteLineAsync(
+                $"redis-server must be on the PATH: {missing.Message}",
+                CancellationToken.None
+            );
             return 3;
         }
 

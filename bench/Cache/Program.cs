@@ -19,7 +19,10 @@ command.SetAction(
     {
         if (parsed.GetValue(seconds) < 1 || parsed.GetValue(bytes) < 0)
         {
-            await Console.Error.WriteLineAsync("--seconds is at least 1, and --bytes at least 0.");
+            await Console.Error.WriteLineAsync(
+                "--seconds is at least 1, and --bytes at least 0.",
+                CancellationToken.None
+            );
             return 2;
         }
 

@@ -33,7 +33,10 @@ command.SetAction(
 
         if (parsed.GetValue(repeat) < 1 || OperatingSystem.IsWindows())
         {
-            await Console.Error.WriteLineAsync("--repeat is at least 1, and nodes freeze only by Unix's signals.");
+            await Console.Error.WriteLineAsync(
+                "--repeat is at least 1, and nodes freeze only by Unix's signals.",
+                CancellationToken.None
+            );
             return 2;
         }
 

@@ -173,7 +173,10 @@ internal sealed class SpreadRun(RaftServers servers, int keys, int clients, Time
         using var answer = await _http.PutAsync(new Uri($"http://{node}/{Table}{path}"), body, stop);
         if (!answer.IsSuccessStatusCode && Interlocked.Increment(ref _failed) == 1)
         {
-            await Console.Error.WriteLineAsync($"a request failed: {await answer.Content.ReadAsStringAsync(stop)}");
+            await Console.Error.WriteLineAsync(
+                $"a request failed: {await answer.Content.ReadAsStringAsync(stop)}",
+                CancellationToken.None
+            );
         }
 
         return answer.IsSuccessStatusCode;

@@ -73,7 +73,7 @@ internal static partial class TestCommand
                 }
                 catch (Exception wrong) when (wrong is ArgumentException or IOException or UnauthorizedAccessException)
                 {
-                    await Console.Error.WriteLineAsync(wrong.Message);
+                    await Console.Error.WriteLineAsync(wrong.Message, CancellationToken.None);
                     return Verdicts.Usage;
                 }
 

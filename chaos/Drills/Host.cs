@@ -128,7 +128,8 @@ internal sealed partial class Host(Drill drill, int number, string id, HostRole 
         process.StandardInput.Close();
         var (output, error) = (process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());
         var ended = Task.WhenAll(output, error, process.WaitForExitAsync());
-        var isLate = await Task.WhenAny(ended, Task.Delay(_commandLimit)) != ended;
+        await ended.WaitAsync(_commandLimit).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var isLate = !ended.IsCompleted;
         if (isLate)
         {
             process.Kill(entireProcessTree: true);

@@ -229,7 +229,7 @@ internal static partial class RunCommand
         catch (Exception wrong)
             when (wrong is HarnessException or IOException or UnauthorizedAccessException or ArgumentException)
         {
-            await Console.Error.WriteLineAsync($"{option}: {wrong.Message}");
+            await Console.Error.WriteLineAsync($"{option}: {wrong.Message}", CancellationToken.None);
             return Verdicts.Usage;
         }
 

@@ -47,7 +47,7 @@ internal static class RunSuite
         }
         catch (HarnessException wrong) when (wrong.IsUsage)
         {
-            await Console.Error.WriteLineAsync(wrong.Message);
+            await Console.Error.WriteLineAsync(wrong.Message, CancellationToken.None);
             return Verdicts.Usage;
         }
         catch (Exception unable) when (unable is HarnessException or IOException or UnauthorizedAccessException)

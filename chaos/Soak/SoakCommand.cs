@@ -36,13 +36,19 @@ internal static class SoakCommand
             {
                 if (parsed.GetValue(time) > SoakRun.FullTime)
                 {
-                    await Console.Error.WriteLineAsync("--time must be at most 90m: the history is checked in memory.");
+                    await Console.Error.WriteLineAsync(
+                        "--time must be at most 90m: the history is checked in memory.",
+                        CancellationToken.None
+                    );
                     return Verdicts.Usage;
                 }
 
                 if (await Tool.TryAsync(PrometheusProcess.Program, "--version") is { } whyNot)
                 {
-                    await Console.Error.WriteLineAsync($"skipped: install Prometheus; {whyNot}");
+                    await Console.Error.WriteLineAsync(
+                        $"skipped: install Prometheus; {whyNot}",
+                        CancellationToken.None
+                    );
                     return Verdicts.Skipped;
                 }
 

@@ -31,10 +31,13 @@ internal static class Raftctl
         {
             foreach (var message in errors)
             {
-                await terminal.Error.WriteLineAsync($"raftctl: {message}");
+                await terminal.Error.WriteLineAsync($"raftctl: {message}", CancellationToken.None);
             }
 
-            await terminal.Error.WriteLineAsync($"See '{Path(ParseErrors.HelpOf(parsed))} --help'.");
+            await terminal.Error.WriteLineAsync(
+                $"See '{Path(ParseErrors.HelpOf(parsed))} --help'.",
+                CancellationToken.None
+            );
             return ExitCodes.Usage;
         }
 

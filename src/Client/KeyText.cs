@@ -33,7 +33,7 @@ public static class KeyText
         {
             if (Rune.DecodeFromUtf8(key, out var rune, out var length) == OperationStatus.Done)
             {
-                _ = text.Append(rune.ToString());
+                _ = text.Append(rune);
             }
             else
             {

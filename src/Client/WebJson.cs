@@ -40,7 +40,7 @@ internal static class WebJson
 
     private static JsonTypeInfo<T> TypeIn<T>(Func<JsonSerializerOptions> options) =>
         JsonSerializer.IsReflectionEnabledByDefault
-            ? (JsonTypeInfo<T>)options().GetTypeInfo(typeof(T))
+            ? options().GetTypeInfo<T>()
             : throw new NotSupportedException(
                 $"Rows can't be mapped to {typeof(T).Name} by reflection, because this application has turned it off "
                     + "for JSON, as PublishAot and PublishTrimmed do. Add the type to a JsonSerializerContext, and use "

@@ -4,6 +4,7 @@ As a program, it builds the node and raftctl of the newest release, and prints t
 """
 
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -17,7 +18,8 @@ from cluster import COMMITS, NEWEST, ROOT
 # The outcome of each case of each test: PASS, SKIP or the message of a failure.
 Results = dict[str, list[str]]
 PASS, SKIP = "Pass", "Skip"
-CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "raftcluster/releases"
+OLD_FRAMEWORK, FRAMEWORK = "net10.0", "net11.0"
+CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "raftcluster/releases" / FRAMEWORK
 
 
 def unavailable(reason: str) -> NoReturn:
@@ -33,6 +35,17 @@ def extract(release: str, directory: Path, *paths: str) -> None:
     archive = subprocess.check_output(["git", "archive", commit, *paths], cwd=ROOT)
     directory.mkdir(parents=True, exist_ok=True)
     subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
+    retarget(directory, commit, paths)
+
+
+def retarget(directory: Path, commit: str, paths: Iterable[str]) -> None:
+    """Moves a release's files to today's .NET, because a machine need not have the one that they were written for."""
+    if (directory / "global.json").exists():
+        shutil.copy(ROOT / "global.json", directory)
+    search = ["git", "grep", "-I", "-z", "--files-with-matches", "--fixed-strings", OLD_FRAMEWORK, commit, "--", *paths]
+    for found in subprocess.run(search, cwd=ROOT, stdout=subprocess.PIPE).stdout.split(b"\0")[:-1]:
+        file = directory / found.decode().removeprefix(f"{commit}:")
+        file.write_bytes(file.read_bytes().replace(OLD_FRAMEWORK.encode(), FRAMEWORK.encode()))
 
 
 def build_project(project: Path, directory: Path) -> None:
@@ -52,7 +65,7 @@ def build(release: str, project: str) -> Path:
 
 
 def build_node(release: str) -> Path:
-    return build(release, "Node") / "src/Node/bin/Release/net11.0/raftcluster-node"
+    return build(release, "Node") / f"src/Node/bin/Release/{FRAMEWORK}/raftcluster-node"
 
 
 def each(option: str, values: Iterable[str]) -> list[str]:

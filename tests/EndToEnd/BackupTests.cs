@@ -35,7 +35,7 @@ public sealed class BackupTests : ClusterTests
         var verified = (await Raftctl("backup", "verify", full, increment, "--json")).Succeeds();
         Assert.Equal(
             saved.GetProperty("stateHash").GetString(),
-            JsonDocument.Parse(verified.Out).RootElement.GetProperty("stateHash").GetString()
+            JsonElement.Parse(verified.Out).GetProperty("stateHash").GetString()
         );
 
         await using var restored = New("r1", Path.Combine(Folder, "r1"));
@@ -189,7 +189,7 @@ public sealed class BackupTests : ClusterTests
     private Task<RaftctlRun> Raftctl(params string[] words) => RaftctlRun.OfAsync(Cluster.Nodes, words);
 
     private async Task<JsonElement> SaveAsync(string file, params string[] words) =>
-        JsonDocument.Parse((await Raftctl(["backup", "save", file, "--json", .. words])).Succeeds().Out).RootElement;
+        JsonElement.Parse((await Raftctl(["backup", "save", file, "--json", .. words])).Succeeds().Out);
 
     private Task<RaftctlRun> RestoreAsync(NodeProcess node, params string[] files) =>
         Raftctl([

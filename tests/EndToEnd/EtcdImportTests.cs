@@ -362,7 +362,7 @@ public sealed class EtcdImportTests
     {
         while (await import.StandardOutput.ReadLineAsync().WaitAsync(_bound) is { } line)
         {
-            if (JsonDocument.Parse(line).RootElement.GetProperty("state").GetString() == state)
+            if (JsonElement.Parse(line).GetProperty("state").GetString() == state)
             {
                 return state;
             }

@@ -114,7 +114,7 @@ public sealed class FeedTests : ClusterTests
         {
             if (entry.Result is WriteResult.Acknowledged done)
             {
-                var change = JsonDocument.Parse(whole[(int)done.Revision - 1]).RootElement.GetProperty("changes")[0];
+                var change = JsonElement.Parse(whole[(int)done.Revision - 1]).GetProperty("changes")[0];
                 Assert.Equal(
                     ("insert", entry.Key, entry.Value),
                     (

@@ -180,9 +180,9 @@ public sealed class RecoverTests : ClusterTests
     }
 
     private static string Newest(RaftctlRun shown) =>
-        JsonDocument
+        JsonElement
             .Parse(shown.Out)
-            .RootElement.GetProperty("folders")
+            .GetProperty("folders")
             .EnumerateArray()
             .Single(folder => folder.GetProperty("newest").GetBoolean())
             .GetProperty("folder")

@@ -32,7 +32,7 @@ public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTes
         await supervisor;
         var events = said.Split('\n')
             .Where(line => line.StartsWith('{'))
-            .Select(line => JsonDocument.Parse(line).RootElement)
+            .Select(line => JsonElement.Parse(line))
             .ToArray();
         Assert.Equal(3, events.Count(line => line.GetProperty("event").GetString() == "back"));
         Assert.Equal("done", events[^1].GetProperty("event").GetString());

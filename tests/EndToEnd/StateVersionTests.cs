@@ -30,9 +30,9 @@ public sealed class StateVersionTests : ClusterTests
 
         Assert.Equal(
             ["(201, 1)", "(200, 2)", "(200, 3)"],
-            JsonDocument
+            JsonElement
                 .Parse(batch.Text)
-                .RootElement.GetProperty("items")
+                .GetProperty("items")
                 .EnumerateArray()
                 .Select(item => $"({item.GetProperty("status")}, {item.GetProperty("revision")})")
         );
@@ -58,8 +58,8 @@ public sealed class StateVersionTests : ClusterTests
     }
 
     private static async Task<int> VersionAsync(NodeProcess node) =>
-        JsonDocument
+        JsonElement
             .Parse((await node.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null)).Text)
-            .RootElement.GetProperty("stateVersion")
+            .GetProperty("stateVersion")
             .GetInt32();
 }

@@ -61,7 +61,10 @@ internal static class InputValue
         {
             if (terminal.IsTyped)
             {
-                await terminal.Error.WriteLineAsync("Type the value; Ctrl-D on a line of its own ends it.");
+                await terminal.Error.WriteLineAsync(
+                    "Type the value; Ctrl-D on a line of its own ends it.",
+                    CancellationToken.None
+                );
             }
 
             return (await ReadAsync(terminal.In, "standard input", cancellation), null);

@@ -39,7 +39,7 @@ internal sealed class ProgressLine(Terminal terminal)
     internal async Task<T> WhileAsync<T>(Task<T> work, Func<string> describe)
     {
         var width = 0;
-        while (IsShown && await Task.WhenAny(work, Task.Delay(_every)) != work)
+        while (IsShown && !await work.CompletesWithinAsync(_every))
         {
             var line = $"{describe()}, {(long)terminal.Time.GetElapsedTime(_startedAt).TotalSeconds} s";
             width = Math.Max(width, line.Length);

@@ -18,20 +18,19 @@ internal static class TypedJson
 
     /// <summary>The same type, but it writes nulls and defaults, and reads a discriminator at any position.</summary>
     internal static JsonTypeInfo<T> Explicit<T>(JsonTypeInfo<T> type) =>
-        IsResolved(type) ? (JsonTypeInfo<T>)_explicit.GetValue(type.Options, Derive).GetTypeInfo(typeof(T)) : type;
+        IsResolved(type) ? _explicit.GetValue(type.Options, Derive).GetTypeInfo<T>() : type;
 
     /// <summary>The same type, but it writes the nulls and defaults of required properties.</summary>
     internal static JsonTypeInfo<T> WithRequired<T>(JsonTypeInfo<T> type) =>
         type is not { Kind: JsonTypeInfoKind.Object, Properties.Count: 0, PolymorphismOptions: null }
         && type.Options.TryGetTypeInfo(typeof(T), out var resolved)
         && resolved == type
-            ? (JsonTypeInfo<T>)
-                _required.GetValue(type.Options, static options => Derive(options, IsRequired)).GetTypeInfo(typeof(T))
+            ? _required.GetValue(type.Options, static options => Derive(options, IsRequired)).GetTypeInfo<T>()
             : type;
 
     /// <summary>The same type, but it also reads objects that lack a required property.</summary>
     internal static JsonTypeInfo<T> Lenient<T>(JsonTypeInfo<T> type) =>
-        IsResolved(type) ? (JsonTypeInfo<T>)_lenient.GetValue(type.Options, Relax).GetTypeInfo(typeof(T)) : type;
+        IsResolved(type) ? _lenient.GetValue(type.Options, Relax).GetTypeInfo<T>() : type;
 
     /// <summary>Also reads an object to whose end a merge patch has added the discriminator.</summary>
     internal static T? Read<T>(ReadOnlySpan<byte> json, JsonTypeInfo<T> type)

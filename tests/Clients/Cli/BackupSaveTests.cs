@@ -38,7 +38,7 @@ public sealed class BackupSaveTests : IDisposable
             follower.Copies.Failure = new StorageException("rows", StorageFault.DiskFull, "no room");
             var prompt = new Prompt { Endpoints = leader.Self.Url.ToString() };
             Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("backup", "save", _folder.Sub("b.raftbackup"), "--json"));
-            Assert.Equal("n1", JsonDocument.Parse(prompt.Out).RootElement.GetProperty("node").GetString());
+            Assert.Equal("n1", JsonElement.Parse(prompt.Out).GetProperty("node").GetString());
             Assert.Contains(
                 "the backup from n2 failed, trying n1: store in rows: no room",
                 prompt.Error,
@@ -125,7 +125,7 @@ public sealed class BackupSaveTests : IDisposable
         time.Advance(TimeSpan.FromSeconds(0.75));
 
         Assert.True(await saving == ExitCodes.Ok, prompt.Error);
-        Assert.Equal("n1", JsonDocument.Parse(prompt.Out).RootElement.GetProperty("node").GetString());
+        Assert.Equal("n1", JsonElement.Parse(prompt.Out).GetProperty("node").GetString());
         Assert.Contains("n2 does not respond, and is skipped", prompt.Error, StringComparison.Ordinal);
         Assert.Contains("n3 does not respond, and is skipped", prompt.Error, StringComparison.Ordinal);
     }
@@ -298,6 +298,6 @@ public sealed class BackupSaveTests : IDisposable
     {
         var prompt = new Prompt { Endpoints = node.Self.Url.ToString() };
         Assert.True(await prompt.RunAsync(["backup", "save", file, "--json", .. words]) == ExitCodes.Ok, prompt.Error);
-        return JsonDocument.Parse(prompt.Out).RootElement;
+        return JsonElement.Parse(prompt.Out);
     }
 }

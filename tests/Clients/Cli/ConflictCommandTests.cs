@@ -38,7 +38,7 @@ public sealed class ConflictCommandTests : IAsyncLifetime
         Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("conflict", "list", "carts"));
         Assert.Equal(["a/1", "a/1", "b", "b"], _prompt.Out.TrimEnd().Split('\n').Select(line => line.Split('\t')[0]));
         Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("conflict", "show", "carts/a/1", "--json"));
-        var tea = JsonDocument.Parse(_prompt.Out).RootElement.GetProperty("versions")[1].GetProperty("id").GetString()!;
+        var tea = JsonElement.Parse(_prompt.Out).GetProperty("versions")[1].GetProperty("id").GetString()!;
 
         Assert.Equal(
             ExitCodes.NotFound,

@@ -328,7 +328,7 @@ public sealed class DoctorTests
         Assert.Contains("n1 is the leader in term 2", doctor.Out, StringComparison.Ordinal);
 
         Assert.Equal(ExitCodes.Ok, await status.RunAsync("status", "--json"));
-        Assert.Equal("n1", JsonDocument.Parse(status.Out).RootElement.GetProperty("leader").GetString());
+        Assert.Equal("n1", JsonElement.Parse(status.Out).GetProperty("leader").GetString());
     }
 
     [Fact]

@@ -68,6 +68,6 @@ public sealed class QuorumCommandTests : IAsyncLifetime
     private async Task<JsonElement> GetAsync()
     {
         Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("row", "get", "carts", "42", "--r", "1", "--json"));
-        return JsonDocument.Parse(_prompt.Out).RootElement;
+        return JsonElement.Parse(_prompt.Out);
     }
 }

@@ -207,10 +207,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
         Assert.DoesNotContain("n1 drained", Happened());
         Assert.Equal(
             ["drained", "restarting", "back", "drained", "restarting"],
-            prompt
-                .Out.Trim()
-                .Split('\n')
-                .Select(line => JsonDocument.Parse(line).RootElement.GetProperty("event").GetString())
+            prompt.Out.Trim().Split('\n').Select(line => JsonElement.Parse(line).GetProperty("event").GetString())
         );
     }
 

@@ -254,10 +254,7 @@ public sealed class RowCommandTests : IAsyncLifetime
         var (get, list, drop, absent, notDropped) = (Prompt(), Prompt(), Prompt(), Prompt(), Prompt());
 
         Assert.Equal(ExitCodes.Ok, await get.RunAsync("table", "get", "users"));
-        Assert.Equal(
-            "number",
-            JsonDocument.Parse(get.Out).RootElement.GetProperty("columns")[0].GetProperty("type").GetString()
-        );
+        Assert.Equal("number", JsonElement.Parse(get.Out).GetProperty("columns")[0].GetProperty("type").GetString());
         Assert.Equal(ExitCodes.Ok, await list.RunAsync("table", "list"));
         Assert.Equal("kv\t-\t-\nusers\t3\tn:number?=0\n", list.Out);
         Assert.Equal(ExitCodes.Ok, await drop.RunAsync("table", "drop", "users"));
@@ -505,7 +502,7 @@ public sealed class RowCommandTests : IAsyncLifetime
             ExitCodes.OutcomeUnknown,
             await json.RunAsync("put", "a", "v", "--json", "--idempotency-key", "k2")
         );
-        Assert.Equal("k2", JsonDocument.Parse(json.Error).RootElement.GetProperty("idempotencyKey").GetString());
+        Assert.Equal("k2", JsonElement.Parse(json.Error).GetProperty("idempotencyKey").GetString());
     }
 
     [Fact]
@@ -517,7 +514,7 @@ public sealed class RowCommandTests : IAsyncLifetime
         Assert.Equal(9, await text.RunAsync("put", "a", "v", "--durability", "all"));
         Assert.Contains("The write is applied, and on the disks of a majority", text.Error, StringComparison.Ordinal);
         Assert.Equal(9, await json.RunAsync("put", "a", "v", "--durability", "all", "--json"));
-        Assert.Equal("applied", JsonDocument.Parse(json.Error).RootElement.GetProperty("outcome").GetString());
+        Assert.Equal("applied", JsonElement.Parse(json.Error).GetProperty("outcome").GetString());
     }
 
     [Fact]

@@ -176,9 +176,9 @@ public sealed class UsageTests
         var prompt = new Prompt();
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("exit-codes", "--json"));
-        var told = JsonDocument
+        var told = JsonElement
             .Parse(prompt.Out)
-            .RootElement.EnumerateArray()
+            .EnumerateArray()
             .Select(line => (line.GetProperty("code").GetInt32(), line.GetProperty("meaning").GetString()!));
         Assert.Equal(ExitCodes.All, told);
     }

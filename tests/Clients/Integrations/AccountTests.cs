@@ -21,7 +21,7 @@ public abstract partial class AccountTests : NodeTests
     private protected static JsonTypeInfo<T> TypeOf<T>(JsonSerializerOptions options)
     {
         options.MakeReadOnly(populateMissingResolver: true);
-        return (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T));
+        return options.GetTypeInfo<T>();
     }
 
     private protected async Task StoreAsync(string json, TableDefinition? definition = null)

@@ -88,7 +88,7 @@ public sealed class EtcdctlTests(SharedCluster shared) : SharedClusterTests(shar
         Assert.Equal(heir.GetProperty("name").GetString(), (await Cluster.LeaderAsync()).Id);
     }
 
-    private static JsonElement Json(string text) => JsonDocument.Parse(text).RootElement;
+    private static JsonElement Json(string text) => JsonElement.Parse(text);
 
     private Task<string> RunAsync(string command, string? input = null) =>
         Tool.RunAsync(_program, Arguments(command), input);

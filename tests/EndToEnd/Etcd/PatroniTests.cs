@@ -150,9 +150,9 @@ internal sealed class PatroniNode : IAsyncDisposable
         try
         {
             using var answer = await _http.GetAsync("/patroni", TestContext.Current.CancellationToken);
-            var state = JsonDocument
-                .Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken))
-                .RootElement;
+            var state = JsonElement.Parse(
+                await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken)
+            );
             return (
                 state.TryGetProperty("role", out var role) ? $"{role}" : "",
                 state.GetProperty("state").GetString()!,

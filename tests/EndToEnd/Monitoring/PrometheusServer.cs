@@ -95,9 +95,7 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
                 $"/api/v1/query?query={Uri.EscapeDataString(expression)}",
                 TestContext.Current.CancellationToken
             );
-            var json = JsonDocument
-                .Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken))
-                .RootElement;
+            var json = JsonElement.Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken));
             Assert.True(answer.IsSuccessStatusCode, $"{expression}: {json}");
             var data = json.GetProperty("data");
             return data.GetProperty("resultType").GetString() == "vector"
@@ -113,9 +111,9 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
     /// <summary>The alerts that fire now, by name, in order.</summary>
     public async Task<string[]> FiringAsync()
     {
-        var json = JsonDocument
-            .Parse(await _http.GetStringAsync("/api/v1/alerts", TestContext.Current.CancellationToken))
-            .RootElement;
+        var json = JsonElement.Parse(
+            await _http.GetStringAsync("/api/v1/alerts", TestContext.Current.CancellationToken)
+        );
         return
         [
             .. json.GetProperty("data")

@@ -367,7 +367,7 @@ public sealed class TracingTests
                 Task.FromResult(
                     node.Log.Errors.Any(line =>
                         line.StartsWith('{')
-                        && JsonDocument.Parse(line).RootElement is var json
+                        && JsonElement.Parse(line) is var json
                         && json.TryGetProperty("trace_id", out var id)
                         && id.GetString() == trace
                         && json.TryGetProperty("span_id", out _)
@@ -394,7 +394,7 @@ public sealed class TracingTests
         [
             .. File.ReadAllText(Path.Combine(node.Settings.Data, "audit.jsonl"))
                 .Split('\n')[..^1]
-                .Select(line => JsonDocument.Parse(line).RootElement),
+                .Select(line => JsonElement.Parse(line)),
         ];
 
     private static (string, string) Step(JsonElement line) => (Text(line, "phase"), Text(line, "action"));

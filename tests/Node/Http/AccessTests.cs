@@ -369,7 +369,7 @@ public sealed partial class AccessTests : IDisposable
 
         var lines = LiveFile
             .Lines(file)
-            .Select(line => JsonDocument.Parse(line).RootElement)
+            .Select(line => JsonElement.Parse(line))
             .Where(line => line.GetProperty("phase").GetString() == "done")
             .ToList();
         var by = lines[0].GetProperty("by");

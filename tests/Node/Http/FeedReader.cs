@@ -134,7 +134,7 @@ internal sealed class FeedReader : IDisposable
             return null;
         }
 
-        var data = JsonDocument.Parse(line).RootElement;
+        var data = JsonElement.Parse(line);
         return new FeedEvent(data.TryGetProperty("event", out var name) ? name.GetString()! : "change", null, data);
     }
 
@@ -147,7 +147,7 @@ internal sealed class FeedReader : IDisposable
             {
                 if (data.Length > 0)
                 {
-                    return new FeedEvent(name, id, JsonDocument.Parse(data).RootElement);
+                    return new FeedEvent(name, id, JsonElement.Parse(data));
                 }
 
                 continue;

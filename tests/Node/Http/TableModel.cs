@@ -202,7 +202,7 @@ internal sealed class TableModel
 
     private static bool Holds(string left, string comparison, string right)
     {
-        var (one, other) = (JsonDocument.Parse(left).RootElement, JsonDocument.Parse(right).RootElement);
+        var (one, other) = (JsonElement.Parse(left), JsonElement.Parse(right));
         int? order = (one.ValueKind, other.ValueKind) switch
         {
             (JsonValueKind.Number, JsonValueKind.Number) => decimal.Parse(left, CultureInfo.InvariantCulture)

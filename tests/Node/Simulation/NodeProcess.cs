@@ -128,7 +128,8 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
     public async Task<T?> ServeAsync<T>(Func<CancellationToken, Task<T>> request)
         where T : class?
     {
-        await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(1), Time), _ended.Task);
+        var arrival = Task.Delay(TimeSpan.FromMilliseconds(1), Time);
+        await Task.WhenAny(arrival, _ended.Task);
         if (IsEnding)
         {
             return null;

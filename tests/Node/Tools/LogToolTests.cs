@@ -71,7 +71,7 @@ public sealed class LogToolTests : IDisposable
         var (code, lines, _) = Run("dump", LogFolderPath, "--json", "--from", "3", "--to", "3");
 
         Assert.Equal((ExitCode.Ok, 2), (code, lines.Length));
-        var (old, replacing) = (JsonDocument.Parse(lines[0]).RootElement, JsonDocument.Parse(lines[1]).RootElement);
+        var (old, replacing) = (JsonElement.Parse(lines[0]), JsonElement.Parse(lines[1]));
         Assert.Equal(("entry", 3, 1), (Text(old, "record"), Number(old, "index"), Number(old, "term")));
         Assert.Equal(
             ("command", 3, 2),
@@ -132,7 +132,7 @@ public sealed class LogToolTests : IDisposable
 
         var text = string.Join('\n', Run("dump", Data).Lines);
         var json = Run("dump", Data, "--json")
-            .Lines.Select(line => JsonDocument.Parse(line).RootElement)
+            .Lines.Select(line => JsonElement.Parse(line))
             .Last(line => line.TryGetProperty("transactions", out _))
             .GetProperty("transactions");
 
@@ -198,7 +198,7 @@ public sealed class LogToolTests : IDisposable
         Flip(Path.Combine(LogFolderPath, LogFolder.SegmentName(1)), 4096 + 48 + 60);
 
         var (code, lines, _) = Run("verify", Data);
-        var json = JsonDocument.Parse(Assert.Single(Run("verify", Data, "--json").Lines)).RootElement;
+        var json = JsonElement.Parse(Assert.Single(Run("verify", Data, "--json").Lines));
 
         Assert.Equal(ExitCode.Corrupt, code);
         var told = Assert.Single(lines, line => line.StartsWith("DAMAGED", StringComparison.Ordinal));
@@ -219,7 +219,7 @@ public sealed class LogToolTests : IDisposable
         await WriteAsync(Put("last"u8.ToArray(), "v"));
         var file = Path.Combine(LogFolderPath, LogFolder.SegmentName(1));
         var last = Run("dump", Data, "--json")
-            .Lines.Select(line => JsonDocument.Parse(line).RootElement)
+            .Lines.Select(line => JsonElement.Parse(line))
             .Last(line => Text(line, "record") == "entry")
             .GetProperty("offset")
             .GetInt64();
@@ -271,14 +271,13 @@ public sealed class LogToolTests : IDisposable
         }
 
         await File.WriteAllBytesAsync(first, kept, TestContext.Current.CancellationToken);
-        var json = JsonDocument.Parse(Assert.Single(Run("verify", Data, "--json").Lines)).RootElement;
+        var json = JsonElement.Parse(Assert.Single(Run("verify", Data, "--json").Lines));
         Assert.True(json.GetProperty("sound").GetBoolean());
         Assert.Equal(
             (1, 1, 41, 41),
             (Number(json, "void"), Number(json, "records"), Number(json, "firstIndex"), Number(json, "lastIndex"))
         );
-        var dumped = Run("dump", Data, "--json")
-            .Lines.Select(line => Text(JsonDocument.Parse(line).RootElement, "record"));
+        var dumped = Run("dump", Data, "--json").Lines.Select(line => Text(JsonElement.Parse(line), "record"));
         Assert.Equal(["void", "segment", "entry", "mark"], dumped);
         Assert.Contains(
             Run("dump", Data).Lines,

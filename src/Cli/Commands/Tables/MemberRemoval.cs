@@ -99,7 +99,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
                 ? client.Members.RemoveDeadAsync(id, context.Cancellation)
                 : client.Members.RemoveAsync(id, context.Cancellation);
             // Poll the progress while the request is open, but stop waiting for a poll once the request ends.
-            while (await Task.WhenAny(removing, Task.Delay(_pause)) != removing)
+            while (!await removing.CompletesWithinAsync(_pause))
             {
                 await Task.WhenAny(removing, PollAsync());
             }

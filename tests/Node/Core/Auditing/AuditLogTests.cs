@@ -78,7 +78,7 @@ public sealed class AuditLogTests : IDisposable
 
         var lines = LiveFile.Lines(File);
         Assert.Equal((2, "{\"phase\":\"requ"), (lines.Length, lines[0]));
-        Assert.Equal("done", JsonDocument.Parse(lines[1]).RootElement.GetProperty("phase").GetString());
+        Assert.Equal("done", JsonElement.Parse(lines[1]).GetProperty("phase").GetString());
     }
 
     [Theory]
@@ -97,9 +97,7 @@ public sealed class AuditLogTests : IDisposable
         request.Content = body is null ? null : new StringContent(body, Encoding.UTF8, "application/json");
         using var answer = await node.Http.SendAsync(request, TestContext.Current.CancellationToken);
 
-        var problem = JsonDocument
-            .Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken))
-            .RootElement;
+        var problem = JsonElement.Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken));
         Assert.Equal(
             (HttpStatusCode.ServiceUnavailable, "audit-failed", "not-applied", true),
             (
@@ -154,5 +152,5 @@ public sealed class AuditLogTests : IDisposable
     private static AuditAction Action(string what) =>
         AuditAction.OfUser("test", json => json.WriteString("what", what));
 
-    private List<JsonElement> Lines() => [.. LiveFile.Lines(File).Select(line => JsonDocument.Parse(line).RootElement)];
+    private List<JsonElement> Lines() => [.. LiveFile.Lines(File).Select(line => JsonElement.Parse(line))];
 }

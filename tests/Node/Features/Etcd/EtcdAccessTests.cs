@@ -318,7 +318,7 @@ public sealed class EtcdAccessTests : IDisposable
         File.Delete(audit);
         Assert.DoesNotContain(password, text, StringComparison.Ordinal);
         var lines = text.Split('\n', StringSplitOptions.RemoveEmptyEntries)
-            .Select(line => JsonDocument.Parse(line).RootElement)
+            .Select(line => JsonElement.Parse(line))
             .Where(line => line.GetProperty("action").GetString() == "token.revoke")
             .ToList();
         Assert.Equal(

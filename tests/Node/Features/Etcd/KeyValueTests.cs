@@ -369,7 +369,7 @@ public sealed class KeyValueTests : IAsyncLifetime
         foreach (var value in new[] { "one", "two", "three" })
         {
             await _node.PutAsync("a", value);
-            var line = System.Text.Json.JsonDocument.Parse((await lines.ReadLineAsync())!).RootElement;
+            var line = System.Text.Json.JsonElement.Parse((await lines.ReadLineAsync())!);
             var row = line.GetProperty("result").GetProperty("events")[0].GetProperty("kv");
             Assert.Equal(value, System.Text.Encoding.UTF8.GetString(row.GetProperty("value").GetBytesFromBase64()));
         }

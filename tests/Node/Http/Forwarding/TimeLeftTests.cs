@@ -150,7 +150,7 @@ public sealed class TimeLeftTests : IAsyncLifetime
             .ListAsync(new RangeQuery(), cancellation: Cancellation)
             .ToListAsync(Cancellation);
         Assert.Equal([("a", expires), ("b", false)], rows.Select(row => (row.Key, row.TimeLeft is not null)));
-        var had = JsonDocument.Parse(list.Lines[0]).RootElement.GetProperty("ttlMs").GetInt64();
+        var had = JsonElement.Parse(list.Lines[0]).GetProperty("ttlMs").GetInt64();
         Assert.InRange(rows[0].TimeLeft?.TotalMilliseconds ?? had, Hour / 2, had);
         Assert.Contains("1 had expired", import.Out, StringComparison.Ordinal);
     }

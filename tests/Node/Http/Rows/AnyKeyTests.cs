@@ -42,10 +42,7 @@ public sealed class AnyKeyTests
         Assert.Equal(["/g==", "/w=="], KeysOf((await node.GetAsync("/v1/kv?start=b&end=%FFa")).Text, "items"));
         Assert.Equal("v", (await node.GetAsync("/v1/kv/%FF")).Text);
 
-        var page = JsonDocument
-            .Parse((await node.GetAsync("/v1/kv?limit=4")).Text)
-            .RootElement.GetProperty("next")
-            .GetString();
+        var page = JsonElement.Parse((await node.GetAsync("/v1/kv?limit=4")).Text).GetProperty("next").GetString();
         Assert.Equal(["/w==", "/2E="], KeysOf((await node.GetAsync($"/v1/kv?after={page}")).Text, "items"));
 
         var transaction = await node.SendAsync(
@@ -57,7 +54,7 @@ public sealed class AnyKeyTests
             """,
             Json
         );
-        var results = JsonDocument.Parse(transaction.Text).RootElement.GetProperty("results");
+        var results = JsonElement.Parse(transaction.Text).GetProperty("results");
         Assert.Equal("/w==", results[0].GetProperty("row").GetProperty("key64").GetString());
         Assert.Equal("\uFFFD", results[0].GetProperty("row").GetProperty("key").GetString());
         Assert.Equal(["/w==", "/2E="], KeysOf(results[1].GetRawText(), "items"));
@@ -79,7 +76,7 @@ public sealed class AnyKeyTests
         );
         Assert.Equal(
             (400, "then[0].key64"),
-            (both.Status, JsonDocument.Parse(both.Text).RootElement.GetProperty("field").GetString())
+            (both.Status, JsonElement.Parse(both.Text).GetProperty("field").GetString())
         );
         Assert.Equal(400, (await node.GetAsync("/v1/tables/t/rows/%FF")).Status);
     }
@@ -109,9 +106,7 @@ public sealed class AnyKeyTests
             var (read, next) = (new List<string>(), "");
             do
             {
-                var page = JsonDocument
-                    .Parse((await node.GetAsync($"/v1/kv?limit=2&keys=true{order}{next}")).Text)
-                    .RootElement;
+                var page = JsonElement.Parse((await node.GetAsync($"/v1/kv?limit=2&keys=true{order}{next}")).Text);
                 read.AddRange(
                     page.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("key").GetString()!)
                 );
@@ -124,12 +119,7 @@ public sealed class AnyKeyTests
         var got = await node.SendAsync("POST", "/v1/txn", $$"""{"then":[{"op":"get","key":"{{keys[^1]}}"}]}""", Json);
         Assert.Equal(
             keys[^1],
-            JsonDocument
-                .Parse(got.Text)
-                .RootElement.GetProperty("results")[0]
-                .GetProperty("row")
-                .GetProperty("key")
-                .GetString()
+            JsonElement.Parse(got.Text).GetProperty("results")[0].GetProperty("row").GetProperty("key").GetString()
         );
     }
 
@@ -152,9 +142,9 @@ public sealed class AnyKeyTests
             }
         );
 
-        var row = JsonDocument.Parse((await node.GetAsync("/v1/kv")).Text).RootElement.GetProperty("items")[0];
+        var row = JsonElement.Parse((await node.GetAsync("/v1/kv")).Text).GetProperty("items")[0];
         Assert.Equal("9223372036854775807", row.GetProperty("leaseText").GetString());
-        var lease = JsonDocument.Parse((await node.GetAsync($"/v1/leases/{long.MaxValue}")).Text).RootElement;
+        var lease = JsonElement.Parse((await node.GetAsync($"/v1/leases/{long.MaxValue}")).Text);
         Assert.Equal(
             ("9223372036854775807", "/w=="),
             (lease.GetProperty("idText").GetString(), lease.GetProperty("rows")[0].GetProperty("key64").GetString())
@@ -190,9 +180,9 @@ public sealed class AnyKeyTests
     }
 
     private static IEnumerable<string?> KeysOf(string json, string list) =>
-        JsonDocument
+        JsonElement
             .Parse(json)
-            .RootElement.GetProperty(list)
+            .GetProperty(list)
             .EnumerateArray()
             .Select(item =>
                 (item.TryGetProperty("key64", out var bytes) ? bytes : item.GetProperty("key")).GetString()

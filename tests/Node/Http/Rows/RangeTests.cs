@@ -270,7 +270,7 @@ public sealed class RangeTests
         Assert.Equal("", lines[^1]);
         Assert.Equal(
             Enumerable.Range(0, 200).Select(row => $"k{row:000}"),
-            lines[..^1].Select(line => JsonDocument.Parse(line).RootElement.GetProperty("key").GetString()!)
+            lines[..^1].Select(line => JsonElement.Parse(line).GetProperty("key").GetString()!)
         );
     }
 

@@ -34,9 +34,9 @@ public sealed class RecoveryTests : IDisposable
         Assert.Equal(ExitCode.Ok, code);
         Assert.Equal(
             newest,
-            JsonDocument
+            JsonElement
                 .Parse(output)
-                .RootElement.GetProperty("folders")
+                .GetProperty("folders")
                 .EnumerateArray()
                 .Single(folder => folder.GetProperty("newest").GetBoolean())
                 .GetProperty("node")

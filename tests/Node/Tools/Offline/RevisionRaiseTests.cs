@@ -127,10 +127,7 @@ public sealed class RevisionRaiseTests : IDisposable
     {
         using var output = new StringWriter();
         Assert.True(await run([.. words, "--data", Data, "--json"], output, output) == ExitCode.Ok, output.ToString());
-        Assert.Equal(
-            raises,
-            JsonDocument.Parse(output.ToString()).RootElement.TryGetProperty("raisedTo", out var told)
-        );
+        Assert.Equal(raises, JsonElement.Parse(output.ToString()).TryGetProperty("raisedTo", out var told));
 
         await using var storage = await NodeStorage.OpenAsync(Data, LostCluster.Members);
         while (!raises && storage.Rows.Applied.Index < storage.Log.LastIndex)

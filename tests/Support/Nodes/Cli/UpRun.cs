@@ -144,7 +144,7 @@ internal sealed class UpRun : IAsyncDisposable
         var line =
             await _process.StandardOutput.ReadLineAsync().WaitAsync(_hang)
             ?? throw new InvalidOperationException("raftctl ended: " + await ErrorAsync());
-        return JsonDocument.Parse(line).RootElement;
+        return JsonElement.Parse(line);
     }
 
     /// <summary>The copy beside the tests lacks the assemblies that they take from ASP.NET Core.</summary>

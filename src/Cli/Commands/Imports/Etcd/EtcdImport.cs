@@ -157,7 +157,10 @@ internal sealed class EtcdImport
             catch (ResyncRequiredException missed)
             {
                 _progress.End();
-                await _context.Terminal.Error.WriteLineAsync($"All rows are compared again: {missed.Message}.");
+                await _context.Terminal.Error.WriteLineAsync(
+                    $"All rows are compared again: {missed.Message}.",
+                    CancellationToken.None
+                );
             }
         }
     }

@@ -84,9 +84,9 @@ public sealed class SnapshotTests
             file
         );
         var tool = File.Exists(Path.Combine(programs, "etcdutl")) ? "etcdutl" : "etcdctl";
-        var status = JsonDocument
-            .Parse(await RealEtcd.RunAsync(programs, tool, "snapshot", "status", file, "-w", "json"))
-            .RootElement;
+        var status = JsonElement.Parse(
+            await RealEtcd.RunAsync(programs, tool, "snapshot", "status", file, "-w", "json")
+        );
         Assert.Equal(expected.Header.Revision, status.GetProperty("revision").GetInt64());
         await RealEtcd.RunAsync(programs, tool, "snapshot", "restore", file, "--data-dir", data);
 

@@ -135,7 +135,7 @@ internal sealed record CommandRun(int Code, string Output, string Error)
         get
         {
             Assert.True(Code == 0, Error);
-            return JsonDocument.Parse(Output).RootElement;
+            return JsonElement.Parse(Output);
         }
     }
 
