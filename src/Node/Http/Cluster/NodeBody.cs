@@ -168,5 +168,6 @@ internal sealed record LatencyBody(
                 Milliseconds(latency.MaxDuration)
             );
 
-    public static decimal Milliseconds(TimeSpan time) => Math.Round((decimal)time.TotalMilliseconds, 3);
+    public static decimal Milliseconds(TimeSpan time) =>
+        Math.Round((decimal)time.Ticks / TimeSpan.TicksPerMillisecond, 3);
 }

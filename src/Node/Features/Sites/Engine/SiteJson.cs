@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -12,7 +13,7 @@ namespace RaftCluster.Node.Features.Sites;
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     RespectNullableAnnotations = true,
     RespectRequiredConstructorParameters = true,
-    Converters = [typeof(SiteIds.Converter)]
+    Converters = [typeof(SiteIds.Converter), typeof(StoredUrl.Converter)]
 )]
 [JsonSerializable(typeof(PageHead))]
 [JsonSerializable(typeof(SiteRow))]

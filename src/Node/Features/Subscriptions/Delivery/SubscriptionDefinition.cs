@@ -157,7 +157,7 @@ internal sealed record SubscriptionDefinition
             KeyColumn = stored.KeyColumn,
             Push = stored.Push is { } push
                 ? new PushTarget(
-                    new Uri(push.Url),
+                    StoredUrl.Parse(push.Url),
                     [.. push.Headers.Keys],
                     TimeOf(push.Timeout),
                     push.Concurrency,
