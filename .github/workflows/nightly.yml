@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 360
     # The scripts install Debian's packages, and need loop devices, control groups and namespaces.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /dev:/dev
     env:
       RAFTCLUSTER_TEST_LOGS: /tmp/reports/logs

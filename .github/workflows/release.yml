@@ -16,7 +16,7 @@ jobs:
     timeout-minutes: 120
     # Programs that are linked on Debian 12 need only glibc 2.34.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v4
