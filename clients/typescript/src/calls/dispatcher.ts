@@ -2,6 +2,7 @@ import { hasCode, isOtherHistory } from '../errors.js'
 import type { Schemas } from '../schemas.js'
 import { Balancer, type Reader, type ReadFrom, SURVEY_TIMEOUT } from './balancer.js'
 import { type Attempt, type Call, isWrite, jsonOf, type Reply, targetOf } from './call.js'
+import { globalFetch } from './connections.js'
 import { Exchange } from './exchange.js'
 import { Failures } from './failures.js'
 import { hedged, hedgeWrite, suitsHedging } from './hedge.js'
@@ -99,7 +100,7 @@ export class Dispatcher {
     this.#hedgesWrites = view ? view.of.#hedgesWrites : options.hedgeWrites === true
 
     // A browser's fetch fails if it is called as a method of another object.
-    this.#fetch = (target, init) => (send ?? fetch)(target, init)
+    this.#fetch = (target, init) => (send ?? globalFetch)(target, init)
     this.nodes = view?.of.nodes ?? new Nodes([nodes].flat(), silenceTimeout, this.#fetch)
     this.#repeatNoStore = view ? view.of.#repeatNoStore : new Set()
     this.balancer = readFrom ? new Balancer(readFrom, this.nodes.all, this.#fetch) : view?.of.balancer

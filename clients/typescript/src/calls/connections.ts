@@ -1,0 +1,28 @@
+/** What the `fetch` of Node.js, which is undici, sends its requests through. */
+interface Agent {
+  dispatch: (request: object, handler: object) => boolean
+  isMockActive?: boolean
+}
+
+const host = globalThis as { process?: { versions?: { undici?: string } } } & Record<symbol, Agent | undefined>
+
+/** undici has a global agent for each version of its handlers. A later undici may have a third. */
+const agentOf = (version: 1 | 2) =>
+  host.process?.versions?.undici?.startsWith('8.') ? host[Symbol.for(`undici.globalDispatcher.${version}`)] : undefined
+
+/**
+ * The global `fetch`, which Node.js must keep to HTTP/1.1. Over TLS it would send all requests on one connection of
+ * HTTP/2, which outlasts an abort. Retries and copies would then follow a request to a frozen node behind a load
+ * balancer, or into a dead connection. The program's own global agent still applies, with its proxy and certificates.
+ */
+export const globalFetch: typeof fetch = (target, init) => {
+  const agent = agentOf(2)
+  if (!agent) return fetch(target, init)
+  const dispatcher: Agent = {
+    isMockActive: agent.isMockActive,
+    // A program may have replaced the global `fetch` with that of an older undici.
+    dispatch: (request, handler) =>
+      ('onRequestStart' in handler ? agent : agentOf(1) ?? agent).dispatch({ ...request, allowH2: false }, handler),
+  }
+  return fetch(target, { ...init, dispatcher } as RequestInit)
+}
