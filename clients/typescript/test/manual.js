@@ -4,7 +4,6 @@ import { generateKeyPairSync, sign } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import ts from 'typescript'
 
 const read = page => readFileSync(new URL(`../../../docs/develop/${page}.md`, import.meta.url), 'utf8')
 const blocksOf = (text, language) => [...text.matchAll(/^```(\w+)\n(.*?)^```/gms)]
@@ -14,7 +13,7 @@ const encode = json => Buffer.from(JSON.stringify(json)).toString('base64url')
 /** Runs the examples of a text, with these options in place of its nodes. */
 async function run(file, text, options) {
   const source = blocksOf(text, 'ts').join('\n').replace(/nodes: \[.*?\]/, `...${JSON.stringify(options)}`)
-  writeFileSync(file, ts.transpile(source, { target: 'es2022', module: 'esnext' }))
+  writeFileSync(file, source)
   await import(pathToFileURL(file))
 }
 
@@ -23,7 +22,7 @@ async function runAsService(cluster, app) {
   const { token } = await cluster.request('PUT', '/v1/tokens/service', { role: 'admin' })
   Object.assign(globalThis, { signal: end.signal, render: rows => end.abort(shown.push(...rows.values())) })
 
-  await run(join(app, 'manual.js'), read('typescript'), { nodes: cluster.urls, token })
+  await run(join(app, 'manual.ts'), read('typescript'), { nodes: cluster.urls, token })
   assert.deepEqual(shown, [{ title: 'Tea', done: true }])
 }
 
@@ -42,7 +41,7 @@ async function runAsUser(cluster, app) {
     showStatus: status => statuses.push(status),
   })
 
-  await run(join(app, 'sign-in.js'), text, { nodes: cluster.urls })
+  await run(join(app, 'sign-in.ts'), text, { nodes: cluster.urls })
   const { items } = await cluster.request('GET', `/v1/tables/todos/rows?prefix=${encodeURIComponent(profile.sub)}/`)
   assert.deepEqual([statuses.at(-1), items.map(row => row.value)], ['online', [{ title: 'Tea', done: true }]])
 }

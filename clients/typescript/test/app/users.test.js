@@ -48,7 +48,7 @@ test('each call is of the user that currentToken names', async () => {
 
 /** Opens a client that finds itself in a browser. */
 function openInBrowser(respond, options) {
-  const { process, navigator = { value: undefined } } = Object.getOwnPropertyDescriptors(globalThis)
+  const { process, navigator } = Object.getOwnPropertyDescriptors(globalThis)
   const browser = { value: { product: 'Gecko' }, configurable: true }
   Object.defineProperties(globalThis, { process: { value: undefined }, navigator: browser })
   try {

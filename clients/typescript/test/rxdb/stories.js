@@ -405,20 +405,18 @@ assert.deepEqual((await following.refused()).map(({ refusal }) => refusal.code),
 await following.discard('t')
 assert.deepEqual(await leading.refused(), [])
 
-// A tab that does not lead learns that another has other rows. Node.js has Web Locks only in its newest versions.
-const held = []
-const locks = { query: async () => ({ held }), request: async name => held.push({ name }) }
-Object.defineProperty(globalThis, 'navigator', { value: { locks } })
+// A tab that does not lead learns that another has other rows.
+const isTabOpen = async () => (await navigator.locks.query()).held.some(({ name }) => name.startsWith('raftcluster:'))
 await Promise.all([leading.cancel(), following.cancel()])
+await until(async () => !await isTabOpen())
 const inTab = ({ collection }, prefix) => replicateRaftCluster({ ...second, collection, prefix, autoStart: false })
 inTab(leading, 'shared/')
-await until(() => held.length > 0)
+await until(isTabOpen)
 const mismatch = await new Promise(resolve => inTab(following, 'own/').error$.subscribe(resolve))
 assert.match(mismatch.parameters.errors[0].message, /belongs to full\/shared\//)
 await assert.rejects(following.collection.insert({ id: 'diary', title: 'own' }), /belongs to full\/shared\//)
 
 // No other tab is open, but the stored documents belong to other rows.
-held.length = 0
 await assert.rejects(leading.collection.insert({ id: 'diary', title: 'own' }), /belongs to absent\/bob\//)
 console.log('done')
 process.exit(0)
