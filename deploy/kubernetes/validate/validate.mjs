@@ -1,12 +1,11 @@
 // Checks the manifests one folder up, without a cluster: types, ranges and required fields by the schemas of Kubernetes, and by its
 // types in TypeScript that there is no field which Kubernetes does not know, for the schemas let those through.
-import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import ts from 'typescript';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { parseAllDocuments } from 'yaml';
 
-const here = dirname(fileURLToPath(import.meta.url));
+const here = import.meta.dirname;
 const folder = process.argv[2] ?? join(here, '..');
 const faults = [];
 const objects = [];
@@ -34,21 +33,17 @@ for (const { name, object } of objects) {
     + ` export const o${source.length}: T${source.length} = ${JSON.stringify(object)}; // ${name}`);
 }
 
-// In this folder, so that the types are found; it is never written.
-const file = join(here, 'manifests.ts');
-const options = { noEmit: true, strict: true, skipLibCheck: true, module: ts.ModuleKind.NodeNext, moduleResolution: ts.ModuleResolutionKind.NodeNext };
-const host = ts.createCompilerHost(options);
-const { readFile, fileExists } = host;
-host.readFile = (path) => (path === file ? source.join('\n') : readFile(path));
-host.fileExists = (path) => path === file || fileExists(path);
-host.getSourceFile = (path, version) => {
-  const text = host.readFile(path);
-  return text === undefined ? undefined : ts.createSourceFile(path, text, version);
-};
-for (const diagnostic of ts.getPreEmitDiagnostics(ts.createProgram([file], options, host))) {
-  const line = diagnostic.file?.fileName === file ? diagnostic.file.getLineAndCharacterOfPosition(diagnostic.start).line : -1;
-  const where = line < 0 ? 'types' : source[line].slice(source[line].lastIndexOf('// ') + 3);
-  faults.push(`${where}: ${ts.flattenDiagnosticMessageText(diagnostic.messageText, '\n')}`);
+// Below this folder, so that the types are found.
+mkdirSync(join(here, 'obj'), { recursive: true });
+writeFileSync(join(here, 'obj/manifests.ts'), source.join('\n'));
+const options = ['--noEmit', '--strict', '--skipLibCheck', '--module', 'nodenext', '--pretty', 'false'];
+const tsc = spawnSync(process.execPath, ['node_modules/typescript/bin/tsc', ...options, 'obj/manifests.ts'], { cwd: here, encoding: 'utf8' });
+if (tsc.status !== 0) {
+  // A diagnostic goes on in indented lines.
+  for (const diagnostic of `${tsc.error ?? tsc.stdout + tsc.stderr}`.trim().split(/\n(?=\S)/)) {
+    const [, line, message] = /^obj\/manifests\.ts\((\d+),\d+\): error TS\d+: (.*)/s.exec(diagnostic) ?? [];
+    faults.push(line ? `${source[line - 1].split('// ').at(-1)}: ${message}` : `types: ${diagnostic}`);
+  }
 }
 
 faults.forEach((fault) => console.error(fault));
