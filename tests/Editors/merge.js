@@ -1,6 +1,5 @@
 // The updates that a node joins, cuts and splits mean to Yjs what the stored ones mean.
 import assert from 'node:assert/strict'
-import WebSocket from 'ws'
 import { WebsocketProvider } from 'y-websocket'
 import * as Y from 'yjs'
 import { startNotes } from './notes.js'
@@ -13,7 +12,7 @@ const rows = name => `/v1/tables/notes/rows?prefix=${name}%23`
 
 async function open (name, doc = new Y.Doc()) {
   const { url, protocols } = notes.place
-  const provider = new WebsocketProvider(url, name, doc, { WebSocketPolyfill: WebSocket, protocols, disableBc: true })
+  const provider = new WebsocketProvider(url, name, doc, { protocols, disableBc: true })
   provider.on('closed', ({ code, reason }) => assert.fail(`${name} was closed with ${code}: ${reason}`))
   await new Promise(resolve => provider.once('sync', resolve))
   return provider

@@ -2,7 +2,6 @@
 const assert = require('node:assert')
 const Y = require('yjs')
 const { WebsocketProvider } = require('y-websocket')
-const WebSocketPolyfill = require('ws')
 
 const [first, second] = process.argv.slice(2)
 let step = 'the start'
@@ -15,8 +14,7 @@ async function until (what, holds) {
 
 async function open (node, name) {
   const doc = new Y.Doc()
-  const provider = new WebsocketProvider(
-    `ws://${node}/v1/documents/notes`, 'team/plan', doc, { WebSocketPolyfill, disableBc: true })
+  const provider = new WebsocketProvider(`ws://${node}/v1/documents/notes`, 'team/plan', doc, { disableBc: true })
   provider.on('closed', ({ code, reason }) => assert.fail(`${name} was closed with ${code}: ${reason}`))
   provider.awareness.setLocalStateField('name', name)
   await until(`${name}'s sync`, () => provider.synced)
