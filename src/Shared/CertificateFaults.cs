@@ -23,6 +23,7 @@ internal static class CertificateFaults
         new(message) { Data = { [Key] = (int)fault } };
 
     /// <summary>Any other failure of a handshake counts as <see cref="CertificateFault.Untrusted"/>.</summary>
+    /// <remarks>On Linux, a handshake wraps the exception of its validation callback.</remarks>
     public static CertificateFault Read(AuthenticationException failure) =>
-        failure.Data[Key] is int fault ? (CertificateFault)fault : CertificateFault.Untrusted;
+        failure.GetBaseException().Data[Key] is int fault ? (CertificateFault)fault : CertificateFault.Untrusted;
 }

@@ -44,7 +44,7 @@ internal sealed class HealthProbe : IDisposable
             when (failure is HttpRequestException or OperationCanceledException && !token.IsCancellationRequested)
         {
             // A cancellation that the caller did not request is the time limit.
-            var reason = (failure.InnerException as AuthenticationException ?? failure).Message;
+            var reason = ((failure.InnerException as AuthenticationException)?.GetBaseException() ?? failure).Message;
             return new HealthResponse(
                 Passed: false,
                 $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {reason}"

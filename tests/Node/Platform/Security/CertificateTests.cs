@@ -8,6 +8,7 @@ using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Cli;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Host;
+using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Node.Platform.Connections;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.Tests.Client;
@@ -414,6 +415,31 @@ public sealed class CertificateTests : IDisposable
             Failure.OfMismatch(new("unreachable", RaftCluster.Client.Outcome.NotApplied, endpoint: null, cause)),
             StringComparison.Ordinal
         );
+    }
+
+    [Fact]
+    public async Task Health_command_says_why_it_rejects_the_certificate()
+    {
+        CertificateFiles.MakeNode(_folder, "n1", [], TimeSpan.FromDays(1), _now);
+        CertificateFiles.MakeNode(_folder, "old", [], TimeSpan.FromDays(1), _now - TimeSpan.FromDays(2));
+        var (files, old) = (Files(_folder, "n1"), Files(_folder, "old"));
+        using var pem = X509Certificate2.CreateFromPemFile(old.Certificate, old.Key);
+        using var expired = X509CertificateLoader.LoadPkcs12(pem.Export(X509ContentType.Pkcs12), null);
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        string[] node = ["--node", "n1", "--data", _folder, "--http", $"https://{listener.LocalEndpoint}"];
+        string[] tls = ["--tls-cert", files.Certificate, "--tls-key", files.Key, "--tls-ca", files.Authorities];
+        using var said = new StringWriter();
+
+        var probing = HealthCommand.RunAsync([.. node, .. tls], new Dictionary<string, string>(), said, said);
+        Assert.False(probing.IsCompleted, said.ToString());
+        await using var server = new SslStream((await listener.AcceptTcpClientAsync(Cancellation)).GetStream());
+        await server
+            .AuthenticateAsServerAsync(new() { ServerCertificate = expired }, Cancellation)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+
+        Assert.Equal(1, await probing);
+        Assert.Contains("expired", said.ToString(), StringComparison.Ordinal);
     }
 
     /// <summary>what is wrong with which file → what is said</summary>
