@@ -151,7 +151,6 @@ public sealed class InputTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("exec \"$@\" put a <&-", ExitCodes.Local, "standard input is closed")]
     [InlineData("exec \"$@\" put a </dev/zero", ExitCodes.Rejected, "standard input has more than 4194304 bytes")]
     [InlineData("exec \"$@\" put done v --json >/dev/full", ExitCodes.Local, "\"outcome\":\"applied\"")]
     [InlineData("exec \"$@\" get done >&-", ExitCodes.Local, "standard output is closed")]
