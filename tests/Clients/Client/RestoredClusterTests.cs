@@ -113,14 +113,23 @@ public sealed class RestoredClusterTests : IDisposable
     private Script Refuses(Script script, TimeSpan takes = default) =>
         script.Then(_ =>
         {
-            _time.Advance(takes);
-            return Task.FromResult(
-                Script.Response(
-                    400,
-                    """{"title":"t","status":400,"code":"malformed","outcome":"not-applied","field":"Raft-Session"}""",
-                    "application/problem+json",
-                    [("Raft-Session", _new), ("Raft-Revision", "5")]
-                )
-            );
+            var response = Script.Response(400, "", "text/plain", [("Raft-Session", _new), ("Raft-Revision", "5")]);
+            response.Content = new Rejection(whenRead: () => _time.Advance(takes));
+            return Task.FromResult(response);
         });
+
+    /// <summary>Time that passed any earlier would cancel the attempt before it has read the rejection.</summary>
+    private sealed class Rejection(Action whenRead)
+        : StringContent(
+            """{"title":"t","status":400,"code":"malformed","outcome":"not-applied","field":"Raft-Session"}""",
+            encoding: null,
+            "application/problem+json"
+        )
+    {
+        protected override void Dispose(bool disposing)
+        {
+            base.Dispose(disposing);
+            whenRead();
+        }
+    }
 }

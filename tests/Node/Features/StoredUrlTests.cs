@@ -1,5 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Features.Sites;
+using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Features.Subscriptions;
@@ -28,8 +29,10 @@ public sealed class StoredUrlTests
 
         await StoreAsync(node, SystemTables.Subscriptions, "hook", stored);
 
-        Assert.Contains($"\"{meant}\"", (await node.GetAsync("/v1/subscriptions/hook")).Text, StringComparison.Ordinal);
+        Assert.Contains(stored, (await node.GetAsync("/v1/subscriptions/hook")).Text, StringComparison.Ordinal);
         Assert.Equal(200, (await node.GetAsync("/v1/subscriptions")).Status);
+        using var rows = node.Store.Read();
+        Assert.Equal(meant, SubscriptionRow.Find(rows, "hook")!.Definition.Push!.Url.OriginalString);
     }
 
     [Fact]
