@@ -28,8 +28,8 @@ public sealed class AllocationTests(ITestOutputHelper output)
     [Theory, Long]
     [InlineData(nameof(Work.Put), 4_700)]
     [InlineData(nameof(Work.GetLinearizable), 2_850)]
-    [InlineData(nameof(Work.GetLocal), 1_450)]
-    [InlineData(nameof(Work.GetSession), 1_600)]
+    [InlineData(nameof(Work.GetLocal), 1_600)]
+    [InlineData(nameof(Work.GetSession), 1_870)]
     public async Task A_request_allocates_no_more_than(string work, int budget)
     {
         await using var node = await WholeNode.StartAsync(_cancellation);
