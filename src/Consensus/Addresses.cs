@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Text;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Consensus;
 
@@ -49,7 +50,7 @@ internal static class Addresses
     {
         url = null!;
         if (
-            !Uri.TryCreate(text, UriKind.Absolute, out var read)
+            !UrlText.TryParse(text, out var read)
             || (read.Scheme != Uri.UriSchemeHttp && read.Scheme != Uri.UriSchemeHttps)
         )
         {

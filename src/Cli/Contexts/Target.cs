@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.CommandLine;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -78,7 +79,7 @@ internal sealed record Target(ImmutableArray<Uri> Nodes, SavedContext? Saved)
         {
             var url = name.Contains("://", StringComparison.Ordinal) ? name : $"http://{name}";
             if (
-                !Uri.TryCreate(url, UriKind.Absolute, out var endpoint)
+                !UrlText.TryParse(url, out var endpoint)
                 || endpoint.Scheme is not ("http" or "https")
                 || endpoint.Query.Length > 0
             )

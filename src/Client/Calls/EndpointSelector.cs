@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
@@ -118,11 +119,7 @@ internal sealed class EndpointSelector(
         }
 
         // The response may have named the leader by its address.
-        if (
-            url is null
-            && Uri.TryCreate(named, UriKind.Absolute, out var address)
-            && address.Scheme is "http" or "https"
-        )
+        if (url is null && UrlText.TryParse(named, out var address) && address.Scheme is "http" or "https")
         {
             url = address;
         }

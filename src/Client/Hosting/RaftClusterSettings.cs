@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Options;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
@@ -124,7 +125,7 @@ public sealed class RaftClusterSettings
             AuthoritiesFile = AuthoritiesFile,
             CertificateFile = CertificateFile,
             KeyFile = KeyFile,
-            Endpoints = Endpoints.Select(endpoint => new Uri(endpoint)).ToImmutableArray(),
+            Endpoints = Endpoints.Select(UrlText.Parse).ToImmutableArray(),
             SpecifiedTimeout = _timeout is { } specified ? Timeouts.Of(specified) : null,
             SilenceTimeout = SilenceTimeout,
             ConnectTimeout = ConnectTimeout,

@@ -1,3 +1,5 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.Client;
 
 /// <summary>
@@ -15,7 +17,7 @@ internal static class SettingsEndpoints
     internal static IEnumerable<string> Warnings(RaftClusterSettings settings) =>
         settings
             .Endpoints.Where(endpoint =>
-                Uri.TryCreate(endpoint, UriKind.Absolute, out var url)
+                UrlText.TryParse(endpoint, out var url)
                 && url.AbsolutePath.StartsWith(Rows, StringComparison.OrdinalIgnoreCase)
             )
             .Select(endpoint =>

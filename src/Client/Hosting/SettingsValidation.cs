@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
@@ -18,7 +19,7 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
 
         foreach (var endpoint in options.Endpoints)
         {
-            if (!Uri.TryCreate(endpoint, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
+            if (!UrlText.TryParse(endpoint, out var url) || url.Scheme is not ("http" or "https"))
             {
                 errors.Add($"{nameof(options.Endpoints)}: '{endpoint}' is not an endpoint; write http://host:port.");
             }

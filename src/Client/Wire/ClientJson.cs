@@ -1,4 +1,5 @@
 using System.Text.Json.Serialization;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
 
@@ -6,7 +7,7 @@ namespace RaftCluster.Client;
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
-    Converters = [typeof(IntegerConverter)]
+    Converters = [typeof(IntegerConverter), typeof(UrlText.Converter)]
 )]
 [JsonSerializable(typeof(ClusterStatus))]
 [JsonSerializable(typeof(Problem))]

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -210,7 +211,7 @@ internal static class SiteAddCommand
         )
         {
             if (
-                !Uri.TryCreate(text, UriKind.Absolute, out var url)
+                !UrlText.TryParse(text, out var url)
                 || url.Scheme is not ("http" or "https")
                 || url.PathAndQuery != "/"
             )

@@ -1,6 +1,7 @@
 using System.Net;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http.Access;
 
@@ -167,7 +168,7 @@ internal sealed class BrowserGuard(
 
     /// <summary>Whether a page's origin is this node, as the browser or a proxy names it.</summary>
     private static bool IsSameOrigin(IHeaderDictionary headers, IReadOnlyCollection<string> allowedHosts) =>
-        Uri.TryCreate(headers.Origin.ToString(), UriKind.Absolute, out var page)
+        UrlText.TryParse(headers.Origin.ToString(), out var page)
         && (
             page.Authority.Equals(WithoutDefaultPort(headers.Host.ToString(), page), StringComparison.OrdinalIgnoreCase)
             || page.Authority.Equals(

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
@@ -199,7 +200,7 @@ public sealed class HostAllowList
         var name = host[star.Length..];
         return
             Uri.CheckHostName(name) == UriHostNameType.Dns
-            && Uri.TryCreate($"https://{name}", UriKind.Absolute, out var url)
+            && UrlText.TryParse($"https://{name}", out var url)
             && HostOf(url).Length > 0
             ? new Rule(star + HostOf(url), Network: null, port, allowsHttp)
             : null;

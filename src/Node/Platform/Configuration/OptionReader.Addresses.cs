@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Net;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Security;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
@@ -200,7 +201,7 @@ public sealed partial class OptionReader
         var hosts = specified.Text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
         foreach (var host in hosts)
         {
-            if (host != "*" && Uri.CheckHostName(host) == UriHostNameType.Unknown)
+            if (host != "*" && !UrlText.IsHost(host))
             {
                 AddError(
                     name,

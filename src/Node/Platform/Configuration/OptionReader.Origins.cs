@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
@@ -24,7 +25,7 @@ public sealed partial class OptionReader
                 AddError(name, $"'{text}' has a wildcard: name each origin, such as https://app.example");
             }
             else if (
-                Uri.TryCreate(text, UriKind.Absolute, out var url)
+                UrlText.TryParse(text, out var url)
                 && url is { Host.Length: > 0, PathAndQuery: "/" or "", Fragment: "", UserInfo: "", IsFile: false }
             )
             {

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
@@ -55,7 +56,7 @@ public sealed partial class OptionReader
             return null;
         }
 
-        if (!Uri.TryCreate(specified.Text, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
+        if (!UrlText.TryParse(specified.Text, out var url) || url.Scheme is not ("http" or "https"))
         {
             AddError(
                 "otlp-endpoint",

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
@@ -33,7 +34,7 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
         {
             // The message does not repeat the text, which may have a password.
             if (
-                !Uri.TryCreate(text, UriKind.Absolute, out endpoint)
+                !UrlText.TryParse(text, out endpoint)
                 || endpoint is not { Scheme: "http" or "https", UserInfo: "", Query: "", Fragment: "" }
             )
             {

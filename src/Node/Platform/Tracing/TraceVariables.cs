@@ -1,6 +1,7 @@
 using System.Globalization;
 using OpenTelemetry.Exporter;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Platform.Tracing;
 
@@ -42,7 +43,7 @@ internal static class TraceVariables
 
         // TracesVariable is OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. Its URL is used as it is, without appending a path.
         if (
-            Uri.TryCreate(variable(OtlpOptions.TracesVariable)?.Trim(), UriKind.Absolute, out var endpoint)
+            UrlText.TryParse(variable(OtlpOptions.TracesVariable)?.Trim(), out var endpoint)
             && endpoint.Scheme is "http" or "https"
         )
         {

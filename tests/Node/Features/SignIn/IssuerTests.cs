@@ -24,6 +24,16 @@ public sealed class IssuerTests : SignInFixture
     }
 
     [Fact]
+    public async Task Malformed_host_of_the_keys_is_judged_as_the_address_that_it_means()
+    {
+        var meant = await SendAsync($"PUT /v1/issuers/shop {Definition("{'keysUrl':'https://[::1]:1/keys'}")}");
+        var typed = await SendAsync($"PUT /v1/issuers/shop {Definition("{'keysUrl':'https://[::1/64]:1/keys'}")}");
+
+        Assert.Contains("--issuer-allow", meant.Text, StringComparison.Ordinal);
+        Assert.Equal(meant.Text, typed.Text);
+    }
+
+    [Fact]
     public async Task Invalid_definition_is_rejected_with_its_field()
     {
         string[] scopes =

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -120,11 +121,7 @@ internal sealed class EtcdOptions
         {
             // etcdctl takes addresses without a scheme, too.
             if (
-                !Uri.TryCreate(
-                    name.Contains("://", StringComparison.Ordinal) ? name : $"http://{name}",
-                    UriKind.Absolute,
-                    out var url
-                )
+                !UrlText.TryParse(name.Contains("://", StringComparison.Ordinal) ? name : $"http://{name}", out var url)
                 || url.Scheme is not ("http" or "https")
                 || url.PathAndQuery != "/"
             )

@@ -185,9 +185,7 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
     }
 
     private static Uri? UrlOf(string text) =>
-        Uri.TryCreate(text, UriKind.Absolute, out var url) && url is { Scheme: "http" or "https", UserInfo: "" }
-            ? url
-            : null;
+        UrlText.TryParse(text, out var url) && url is { Scheme: "http" or "https", UserInfo: "" } ? url : null;
 
     private sealed class FetchException(string message) : Exception(message);
 }

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Core.Identity;
-using RaftCluster.Node.Core.Tables;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Features.Sites;
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     RespectNullableAnnotations = true,
     RespectRequiredConstructorParameters = true,
-    Converters = [typeof(SiteIds.Converter), typeof(StoredUrl.Converter)]
+    Converters = [typeof(SiteIds.Converter), typeof(UrlText.Converter)]
 )]
 [JsonSerializable(typeof(PageHead))]
 [JsonSerializable(typeof(SiteRow))]

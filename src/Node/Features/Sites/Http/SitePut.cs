@@ -3,6 +3,7 @@ using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -83,7 +84,7 @@ internal static class SitePut
         {
             if (
                 item.ValueKind != JsonValueKind.String
-                || !Uri.TryCreate(item.GetString(), UriKind.Absolute, out var url)
+                || !UrlText.TryParse(item.GetString(), out var url)
                 || (url.Scheme != Uri.UriSchemeHttp && url.Scheme != Uri.UriSchemeHttps)
                 || url.PathAndQuery != "/"
                 || url.UserInfo.Length > 0

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
@@ -122,7 +123,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
     private static Uri? ReadUrl(ObjectReader reader)
     {
         var text = reader.Text("url");
-        _ = Uri.TryCreate(text, UriKind.Absolute, out var url);
+        _ = UrlText.TryParse(text, out var url);
         var error = url switch
         {
             _ when text is null => "is missing",

@@ -5,6 +5,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
@@ -157,7 +158,7 @@ internal sealed record SubscriptionDefinition
             KeyColumn = stored.KeyColumn,
             Push = stored.Push is { } push
                 ? new PushTarget(
-                    StoredUrl.Parse(push.Url),
+                    UrlText.Parse(push.Url),
                     [.. push.Headers.Keys],
                     TimeOf(push.Timeout),
                     push.Concurrency,

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
@@ -68,6 +69,6 @@ internal static class HiddenSecrets
     /// <summary>Whether a value is an HTTP URL without a user name or password.</summary>
     private static bool IsPlainAddress(JsonElement url) =>
         url.ValueKind == JsonValueKind.String
-        && Uri.TryCreate(url.GetString(), UriKind.Absolute, out var address)
+        && UrlText.TryParse(url.GetString(), out var address)
         && address is { Scheme: "http" or "https", UserInfo: "" };
 }
