@@ -25,7 +25,7 @@ internal static partial class UrlText
     {
         var address = text is ['[', .. var inner, ']'] ? inner : text;
         return Uri.CheckHostName(text) != UriHostNameType.Unknown
-            || (address.AsSpan().IndexOfAny('[', ']') < 0 && TryParse($"http://[{address}]", out _));
+            || (address.AsSpan().IndexOfAny('[', ']', '@') < 0 && TryParse($"http://[{address}]", out _));
     }
 
     private static string Repair(Match host)

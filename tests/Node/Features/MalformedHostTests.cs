@@ -88,6 +88,7 @@ public sealed class MalformedHostTests
     [InlineData("raft.example.com:8001")]
     [InlineData("10.0.0.0/8")]
     [InlineData("user@[::1")]
+    [InlineData("user@raft.example.com/")]
     public void Host_name_with_more_than_a_host_is_rejected(string host)
     {
         var read = OptionReader.Read(["--node=n1", "--data=d", $"--http-hosts={host}"], new Hashtable());
