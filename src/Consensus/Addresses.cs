@@ -89,7 +89,7 @@ internal static class Addresses
 
         var host = text[..colon].ToLowerInvariant();
         // Compare the ports, because an IPv6 address without one, such as "::1", parses too, with the port 0.
-        if (IPEndPoint.TryParse(text, out var endPoint) && endPoint.Port == port)
+        if (IpText.TryParseEndPoint(text, out var endPoint) && endPoint.Port == port)
         {
             peer = endPoint;
         }
@@ -160,7 +160,7 @@ internal static class Addresses
             return IPAddress.Loopback;
         }
 
-        if (IPAddress.TryParse(host, out var address))
+        if (IpText.TryParse(host, out var address))
         {
             return address;
         }

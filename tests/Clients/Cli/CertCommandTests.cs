@@ -39,6 +39,19 @@ public sealed class CertCommandTests : IDisposable
     }
 
     [Fact]
+    public async Task Last_octet_with_a_leading_zero_stays_decimal()
+    {
+        Needs.Ecdsa();
+        Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("cert", "ca", "--folder", Certificates));
+
+        var code = await _prompt.RunAsync("cert", "node", "n1", "64:ff9b::10.0.0.010", "--folder", Certificates);
+
+        Assert.Equal(ExitCodes.Ok, code);
+        using var made = X509CertificateLoader.LoadCertificateFromFile(Path.Combine(Certificates, "n1.crt"));
+        Assert.True(made.MatchesHostname("64:ff9b::10.0.0.10"));
+    }
+
+    [Fact]
     public async Task Authority_without_a_key_identifier_signs()
     {
         Needs.Ecdsa();

@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Net;
 using System.Text;
 using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Features.Subscriptions;
@@ -80,6 +81,29 @@ public sealed class MalformedHostTests
         Assert.Equal("http://[::1]:5173", Assert.Single(options.AllowedOrigins));
         Assert.Equal(new Uri("http://[::1]:4318"), options.Otlp?.Endpoint);
         Assert.Equal<string>(["fd00::/64", "[fd00::5/64]"], options.HttpHosts);
+    }
+
+    [Fact]
+    public void Last_octet_with_a_leading_zero_stays_decimal()
+    {
+        string[] arguments =
+        [
+            "--node=n1",
+            "--data=d",
+            "--insecure",
+            "--peer=[64:ff9b::10.0.0.010]:9001",
+            "--members=n1=http://127.0.0.1:8001/[64:ff9b::10.0.0.010]:9001",
+            "--listen=::ffff:10.0.0.010",
+            "--webhook-allow=[::ffff:10.0.0.010]:443,fd00::10.0.0.016/124",
+        ];
+
+        var options = Assert.IsType<OptionsResult.Valid>(OptionReader.Read(arguments, new Hashtable())).Options;
+
+        Assert.Equal(IPAddress.Parse("64:ff9b::10.0.0.10"), options.Peer.Ip);
+        Assert.Equal(IPAddress.Parse("::ffff:10.0.0.10"), options.HttpEndPoint.Address);
+        Assert.Null(options.WebhookAllow.Validate(new Uri("https://10.0.0.10")));
+        Assert.Null(options.WebhookAllow.Validate(new Uri("https://[fd00::10.0.0.17]")));
+        Assert.NotNull(options.WebhookAllow.Validate(new Uri("https://10.0.0.8")));
     }
 
     [Theory]

@@ -1,4 +1,3 @@
-using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using RaftCluster.Shared;
@@ -114,7 +113,7 @@ internal static class CertificateFiles
                 .Where(address => address != node)
         )
         {
-            if (IPAddress.TryParse(address, out var ip))
+            if (IpText.TryParse(address, out var ip))
             {
                 names.AddIpAddress(ip);
             }

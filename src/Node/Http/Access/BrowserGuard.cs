@@ -191,7 +191,7 @@ internal sealed class BrowserGuard(
     /// </summary>
     private bool IsKnown(string name) =>
         !name.Contains('.', StringComparison.Ordinal)
-        || IPAddress.TryParse(name, out _)
+        || IpText.TryParse(name, out _)
         || _machineNames.Contains(name, StringComparer.OrdinalIgnoreCase)
         || Array.Exists(_privateZones, zone => name.EndsWith(zone, StringComparison.OrdinalIgnoreCase))
         || allowedHosts.Contains(name, StringComparer.OrdinalIgnoreCase)

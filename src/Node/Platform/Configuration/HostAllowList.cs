@@ -85,7 +85,7 @@ public sealed class HostAllowList
             return "the URL's host is not a valid name";
         }
 
-        if (IPAddress.TryParse(host, out var address))
+        if (IpText.TryParse(host, out var address))
         {
             return Validate(url, address);
         }
@@ -123,7 +123,7 @@ public sealed class HostAllowList
         // A special address needs a rule for its network. For a public one, a rule for its name is enough too.
         if (networks.Length == 0 && special is not null)
         {
-            var subject = IPAddress.TryParse(host, out _) ? $"{reached} is" : $"{host} resolves to {reached}, which is";
+            var subject = IpText.TryParse(host, out _) ? $"{reached} is" : $"{host} resolves to {reached}, which is";
             return $"{subject} not a public address: add it or its network to {_option} of every node";
         }
 
@@ -177,12 +177,12 @@ public sealed class HostAllowList
         // A network, such as 10.1.0.0/16.
         if (host.Contains('/', StringComparison.Ordinal))
         {
-            return IsCanonical(host.Split('/')[0]) && IPNetwork.TryParse(host, out var network)
+            return IsCanonical(host.Split('/')[0]) && IpText.TryParseNetwork(host, out var network)
                 ? new Rule(Name: null, network, port, allowsHttp)
                 : null;
         }
 
-        if (IPAddress.TryParse(host, out var address))
+        if (IpText.TryParse(host, out var address))
         {
             return IsCanonical(host)
                 ? new Rule(Name: null, NetworkOfOnly(SpecialNetworks.Unwrap(address)), port, allowsHttp)
@@ -230,7 +230,7 @@ public sealed class HostAllowList
     /// <c>010.0.0.1</c> as 8.0.0.1, which users do not intend.
     /// </summary>
     private static bool IsCanonical(string text) =>
-        IPAddress.TryParse(text, out var address)
+        IpText.TryParse(text, out var address)
         && (address.AddressFamily == AddressFamily.InterNetworkV6 || address.ToString() == text);
 
     /// <summary>One entry: a name or a network. Port 0 matches all ports.</summary>

@@ -140,7 +140,7 @@ public sealed partial class OptionReader
             return null;
         }
 
-        if (!IPAddress.TryParse(specified.Text, out var address))
+        if (!IpText.TryParse(specified.Text, out var address))
         {
             AddError("listen", $"'{specified.Text}' is not an IP address");
         }

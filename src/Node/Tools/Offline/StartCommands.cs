@@ -46,7 +46,7 @@ internal static class StartCommands
     private static LastStart ForAnotherNode(LastStart first)
     {
         var isWildcard =
-            IPAddress.TryParse(first.Listen, out var listen)
+            IpText.TryParse(first.Listen, out var listen)
             && (listen.Equals(IPAddress.Any) || listen.Equals(IPAddress.IPv6Any));
         return first with
         {
