@@ -114,7 +114,7 @@ internal static class Addresses
     /// <param name="listen">The address to listen on; null for the advertised one.</param>
     public static IPEndPoint ListenEndPoint(string advertisedHost, int port, IPAddress? listen) =>
         new(
-            listen
+            Unmap(listen)
                 ?? AddressOf(advertisedHost)
                 ?? throw new ArgumentException(
                     "a DNS name was given without an IP address to listen on",
@@ -162,9 +162,13 @@ internal static class Addresses
 
         if (IpText.TryParse(host, out var address))
         {
-            return address;
+            return Unmap(address);
         }
 
         return null;
     }
+
+    /// <summary>An IPv6 socket can't listen on an IPv4-mapped address, such as <c>::ffff:10.0.0.1</c>.</summary>
+    private static IPAddress? Unmap(IPAddress? address) =>
+        address is { IsIPv4MappedToIPv6: true } ? address.MapToIPv4() : address;
 }

@@ -24,8 +24,10 @@ internal static partial class UrlText
     public static bool IsHost(string text)
     {
         var address = text is ['[', .. var inner, ']'] ? inner : text;
+
+        // A zone may contain an @, which in a URL would end a user name.
         return Uri.CheckHostName(text) != UriHostNameType.Unknown
-            || (address.AsSpan().IndexOfAny('[', ']', '@') < 0 && TryParse($"http://[{address}]", out _));
+            || (!address.AsSpan().ContainsAny('[', ']') && TryParse($"http://[{address.Replace('@', '_')}]", out _));
     }
 
     private static string Repair(Match host)

@@ -71,7 +71,7 @@ public sealed class MalformedHostTests
             "--join=http://[::1/64]:8002",
             "--allow-origin=http://[::1/64]:5173",
             "--otlp-endpoint=http://[::1/64]:4318",
-            "--http-hosts=fd00::/64,[fd00::5/64]",
+            "--http-hosts=fd00::/64,[fd00::5/64],fe80::1%veth0@if5",
         ];
 
         var options = Assert.IsType<OptionsResult.Valid>(OptionReader.Read(arguments, new Hashtable())).Options;
@@ -80,7 +80,7 @@ public sealed class MalformedHostTests
         Assert.Equal(new Uri("http://[::1]:8002"), Assert.Single(options.Join));
         Assert.Equal("http://[::1]:5173", Assert.Single(options.AllowedOrigins));
         Assert.Equal(new Uri("http://[::1]:4318"), options.Otlp?.Endpoint);
-        Assert.Equal<string>(["fd00::/64", "[fd00::5/64]"], options.HttpHosts);
+        Assert.Equal<string>(["fd00::/64", "[fd00::5/64]", "fe80::1%veth0@if5"], options.HttpHosts);
     }
 
     [Fact]
@@ -100,7 +100,7 @@ public sealed class MalformedHostTests
         var options = Assert.IsType<OptionsResult.Valid>(OptionReader.Read(arguments, new Hashtable())).Options;
 
         Assert.Equal(IPAddress.Parse("64:ff9b::10.0.0.10"), options.Peer.Ip);
-        Assert.Equal(IPAddress.Parse("::ffff:10.0.0.10"), options.HttpEndPoint.Address);
+        Assert.Equal(IPAddress.Parse("10.0.0.10"), options.HttpEndPoint.Address);
         Assert.Null(options.WebhookAllow.Validate(new Uri("https://10.0.0.10")));
         Assert.Null(options.WebhookAllow.Validate(new Uri("https://[fd00::10.0.0.17]")));
         Assert.NotNull(options.WebhookAllow.Validate(new Uri("https://10.0.0.8")));
@@ -113,6 +113,7 @@ public sealed class MalformedHostTests
     [InlineData("10.0.0.0/8")]
     [InlineData("user@[::1")]
     [InlineData("user@raft.example.com/")]
+    [InlineData("us%65r@raft.example.com/")]
     public void Host_name_with_more_than_a_host_is_rejected(string host)
     {
         var read = OptionReader.Read(["--node=n1", "--data=d", $"--http-hosts={host}"], new Hashtable());

@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Net;
 using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Platform.Configuration;
 
@@ -185,6 +186,17 @@ public sealed class OptionReaderTests
         Assert.Equal("[::]:8001", all.HttpEndPoint.ToString());
     }
 
+    [Theory]
+    [InlineData("--listen=::ffff:127.0.0.1")]
+    [InlineData("--http=http://[::ffff:127.0.0.1]:8001", "--peer=[::ffff:127.0.0.1]:7001")]
+    public void Node_listens_on_the_IPv4_form_of_a_mapped_address(params string[] addresses)
+    {
+        var options = Sound(["--node=n1", "--data=d", .. addresses]);
+
+        Assert.Equal(IPAddress.Loopback, options.HttpEndPoint.Address);
+        Assert.Equal(IPAddress.Loopback, options.PeerEndPoint.Address);
+    }
+
     [Fact]
     public void Members_may_be_known_by_names()
     {
@@ -313,6 +325,10 @@ public sealed class OptionReaderTests
             {
                 "--node n1 --data d --peer 0.0.0.0:1",
                 "--peer '0.0.0.0:1' can't be advertised to other nodes: specify the address of one interface"
+            },
+            {
+                "--node n1 --data d --peer [::ffff:0.0.0.0]:1 --insecure",
+                "--peer '[::ffff:0.0.0.0]:1' can't be advertised to other nodes: specify the address of one interface"
             },
             {
                 "--node n1 --data d --http http://0.0.0.0:1 --insecure",
