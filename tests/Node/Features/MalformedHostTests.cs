@@ -107,6 +107,18 @@ public sealed class MalformedHostTests
     }
 
     [Theory]
+    [InlineData("--listen=::ffff:127.0.0.1")]
+    [InlineData("--http=http://[::ffff:127.0.0.1]:8001", "--peer=[::ffff:127.0.0.1]:7001")]
+    public void Node_listens_on_the_IPv4_form_of_a_mapped_address(params string[] addresses)
+    {
+        var read = OptionReader.Read(["--node=n1", "--data=d", .. addresses], new Hashtable());
+
+        var options = Assert.IsType<OptionsResult.Valid>(read).Options;
+        Assert.Equal(IPAddress.Loopback, options.HttpEndPoint.Address);
+        Assert.Equal(IPAddress.Loopback, options.PeerEndPoint.Address);
+    }
+
+    [Theory]
     [InlineData("[::1]:8001")]
     [InlineData("[::1]/path")]
     [InlineData("raft.example.com:8001")]

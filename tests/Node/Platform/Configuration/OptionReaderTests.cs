@@ -1,5 +1,4 @@
 using System.Collections;
-using System.Net;
 using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Platform.Configuration;
 
@@ -184,17 +183,6 @@ public sealed class OptionReaderTests
 
         var all = Sound(["--node", "n1", "--data", "d", "--listen", "::", "--insecure"]);
         Assert.Equal("[::]:8001", all.HttpEndPoint.ToString());
-    }
-
-    [Theory]
-    [InlineData("--listen=::ffff:127.0.0.1")]
-    [InlineData("--http=http://[::ffff:127.0.0.1]:8001", "--peer=[::ffff:127.0.0.1]:7001")]
-    public void Node_listens_on_the_IPv4_form_of_a_mapped_address(params string[] addresses)
-    {
-        var options = Sound(["--node=n1", "--data=d", .. addresses]);
-
-        Assert.Equal(IPAddress.Loopback, options.HttpEndPoint.Address);
-        Assert.Equal(IPAddress.Loopback, options.PeerEndPoint.Address);
     }
 
     [Fact]
