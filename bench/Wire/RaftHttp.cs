@@ -9,7 +9,7 @@ namespace RaftCluster.Bench.Wire;
 internal sealed class RaftHttp : IDialect
 {
     private readonly ConcurrentDictionary<IPEndPoint, string> _sessions = [];
-    private readonly ConcurrentDictionary<(IPEndPoint Node, string Table), string> _tables = [];
+    private readonly HashSet<(IPEndPoint Node, string Table)> _tables = [];
 
     /// <inheritdoc/>
     public string Name => "HTTP/1.1";
@@ -91,23 +91,34 @@ internal sealed class RaftHttp : IDialect
             (status, received) => status == 200 && received == rows.ValueSize + 8
         );
 
-    /// <summary>Makes a table where there is none, before the first request for it.</summary>
-    private string Define(IPEndPoint node, string table, string definition) =>
-        _tables.GetOrAdd(
-            (node, table),
-            _ =>
+    /// <summary>
+    /// Makes a table before the first request for it. Only one client does, because each definition of a leaderless
+    /// table flushes the store, which would slow the first round.
+    /// </summary>
+    private string Define(IPEndPoint node, string table, string definition)
+    {
+        lock (_tables)
+        {
+            if (_tables.Contains((node, table)))
             {
-                using var http = new HttpClient();
-                using var asked = new HttpRequestMessage(HttpMethod.Put, new Uri($"http://{node}/v1/tables/{table}"))
-                {
-                    Content = new StringContent(definition, Encoding.ASCII, "application/json"),
-                };
-                using var answer = http.Send(asked);
-                return answer.IsSuccessStatusCode
-                    ? table
-                    : throw new IOException($"{node} makes no table {table}: {(int)answer.StatusCode}");
+                return table;
             }
-        );
+
+            using var http = new HttpClient();
+            using var asked = new HttpRequestMessage(HttpMethod.Put, new Uri($"http://{node}/v1/tables/{table}"))
+            {
+                Content = new StringContent(definition, Encoding.ASCII, "application/json"),
+            };
+            using var answer = http.Send(asked);
+            if (!answer.IsSuccessStatusCode)
+            {
+                throw new IOException($"{node} makes no table {table}: {(int)answer.StatusCode}");
+            }
+
+            _tables.Add((node, table));
+            return table;
+        }
+    }
 
     /// <summary>The JSON of a transaction of puts.</summary>
     public static Template TransactionBody(Rows rows)
