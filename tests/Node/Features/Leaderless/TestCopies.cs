@@ -442,7 +442,7 @@ internal sealed class TestHolder : IAsyncDisposable
                 return null;
             }
 
-            return holder.SendsRepairs ? other : new LinkWithoutRepairs(other);
+            return new Link(holder, other);
         }
 
         public async ValueTask<TReply> CallReplicaAsync<TReply>(
@@ -463,8 +463,11 @@ internal sealed class TestHolder : IAsyncDisposable
         }
     }
 
-    private sealed class LinkWithoutRepairs(IReplicaLink link) : IReplicaLink
+    /// <summary>Loses the responses to a sender that has gone away meanwhile: they could tell it later news.</summary>
+    private sealed class Link(TestHolder sender, IReplicaLink link) : IReplicaLink
     {
+        public TimeSpan PacingOf(PeerChannel channel) => link.PacingOf(channel);
+
         public ValueTask<TReply> CallReplicaAsync<TReply>(
             PeerChannel channel,
             ReadOnlyMemory<byte> frame,
@@ -472,9 +475,15 @@ internal sealed class TestHolder : IAsyncDisposable
             TimeSpan limit,
             CancellationToken token
         ) =>
-            channel == PeerChannel.CopyComparisons
+            channel == PeerChannel.CopyComparisons && !sender.SendsRepairs
                 ? throw new PeerUnavailableException("lost")
-                : link.CallReplicaAsync(channel, frame, read, limit, token);
+                : link.CallReplicaAsync(
+                    channel,
+                    frame,
+                    answer => sender.IsAway ? throw new PeerUnavailableException("it is away") : read(answer),
+                    limit,
+                    token
+                );
     }
 }
 
