@@ -19,9 +19,7 @@ internal sealed class ServerProcess(string logPath) : LaunchedProcess
     public static ServerProcess Start(string file, IEnumerable<string> arguments, string logPath)
     {
         var (server, start) = (new ServerProcess(logPath), new ProcessStartInfo(file, arguments));
-
-        // A node rejects variables of this form that are not its own.
-        _ = start.Environment.Remove("RAFT_TEST_PORTS");
+        RemoveInheritedOptions(start);
         server.Launch(start, server.Write, server.Write);
         server.Started = Stopwatch.GetTimestamp();
         return server;

@@ -45,11 +45,20 @@ internal abstract partial class LaunchedProcess : IAsyncDisposable
         _all.ForEach(process => process.Dispose());
     }
 
-    /// <summary>Adds variables, and keeps a node from inheriting any options from the caller's environment.</summary>
-    protected static void SetNodeEnvironment(ProcessStartInfo start, IReadOnlyDictionary<string, string> variables)
+    /// <summary>
+    /// Keeps a node or raftctl from inheriting the caller's <c>RAFT_</c> variables. It would take some as its options,
+    /// and a node refuses to start with those that it does not know, such as the settings of the tests.
+    /// </summary>
+    public static void RemoveInheritedOptions(ProcessStartInfo start)
     {
         var inherited = start.Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal));
         inherited.ToList().ForEach(name => start.Environment.Remove(name));
+    }
+
+    /// <summary>Adds variables, and keeps a node from inheriting any options from the caller's environment.</summary>
+    protected static void SetNodeEnvironment(ProcessStartInfo start, IReadOnlyDictionary<string, string> variables)
+    {
+        RemoveInheritedOptions(start);
         foreach (var (name, value) in variables)
         {
             start.Environment[name] = value;

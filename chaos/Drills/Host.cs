@@ -111,11 +111,7 @@ internal sealed partial class Host(Drill drill, int number, string id, HostRole 
         drill.Record(this, command);
         var start = Sandbox.Shell.With(["-c", $"cd {PathOf(Home)} || exit; {Translate(command.Text)}"]);
         start.RedirectStandardInput = true;
-        foreach (var name in start.Environment.Keys.Where(IsOption).ToList())
-        {
-            _ = start.Environment.Remove(name);
-        }
-
+        LaunchedProcess.RemoveInheritedOptions(start);
         foreach (var (name, value) in Variables())
         {
             start.Environment[name] = value;
@@ -147,8 +143,6 @@ internal sealed partial class Host(Drill drill, int number, string id, HostRole 
             $"'{command}' {(isLate ? "did not end" : $"exited with {result.ExitCode}, not {command.ExitCode}")}:\n{result.All}"
         );
         return result;
-
-        static bool IsOption(string name) => name.StartsWith("RAFT_", StringComparison.Ordinal);
     }
 
     /// <summary>Repeats a command while the cluster says "not yet".</summary>

@@ -26,6 +26,7 @@ public sealed class BlockedLogTests
             "--exit-with-parent",
         ]);
         (start.RedirectStandardInput, start.RedirectStandardError) = (true, true);
+        NodeProcess.RemoveInheritedOptions(start);
         using var node = Process.Start(start)!;
         using var http = new HttpClient { BaseAddress = settings.Http };
         http.DefaultRequestHeaders.ConnectionClose = true;

@@ -32,4 +32,12 @@ internal static class ShortLivedProcesses
         Environment.SetEnvironmentVariable("RAFTCTL_CONTEXTS", missing);
         Environment.SetEnvironmentVariable("RAFT_CONTEXT", null);
     }
+
+    /// <summary>
+    /// Makes a test fail in every run if its node inherits the <c>RAFT_</c> variables, and not only in a run with a
+    /// setting such as <c>RAFT_TEST_SEED</c>. A node refuses to start with a variable that it does not know.
+    /// </summary>
+    [ModuleInitializer]
+    internal static void ExposeInheritedOptions() =>
+        Environment.SetEnvironmentVariable("RAFT_TEST_MUST_CALL_REMOVE_INHERITED_OPTIONS", "1");
 }

@@ -7,6 +7,7 @@ using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Space;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.EndToEnd.Etcd;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
@@ -293,6 +294,7 @@ public sealed class PlatformTests : IDisposable
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
+        NodeProcess.RemoveInheritedOptions(start);
         using var process = ChildProcess.StartWithUtf8(start);
         var error = process.StandardError.ReadToEndAsync(Cancellation);
         var output = await process.StandardOutput.ReadToEndAsync(Cancellation) + await error;

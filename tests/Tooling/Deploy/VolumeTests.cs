@@ -39,10 +39,12 @@ public sealed class VolumeTests
             null,
             ["--log-level=error"]
         );
-        using var node = Process.Start(
+        var start = new ProcessStartInfo(
             "setpriv",
             [.. _unprivileged, .. NodeProcess.Program.Command, .. settings.Arguments]
         );
+        NodeProcess.RemoveInheritedOptions(start);
+        using var node = Process.Start(start)!;
         try
         {
             var prompt = new Prompt { Endpoints = settings.Url, Clock = TimeProvider.System };

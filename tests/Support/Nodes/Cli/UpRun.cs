@@ -27,16 +27,7 @@ internal sealed class UpRun : IAsyncDisposable
     internal static ProcessStartInfo Raftctl(params string[] args)
     {
         var start = new ProcessStartInfo("dotnet", [Program(), .. args]);
-        foreach (
-            var name in start
-                .Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal))
-                .ToList()
-        )
-        {
-            // What is meant for the tests is no option of raftctl or of a node.
-            start.Environment.Remove(name);
-        }
-
+        NodeProcess.RemoveInheritedOptions(start);
         return start;
     }
 
