@@ -8,6 +8,9 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 public static class EntryFormats
 {
+    /// <summary>The lowest state version at which a cluster takes writes: the newest one of the last release.</summary>
+    public const byte Floor = 10;
+
     /// <summary>The oldest format that has transactions of several operations. Every release reads it.</summary>
     public const byte OfTransactions = 2;
 

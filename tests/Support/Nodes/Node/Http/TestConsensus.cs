@@ -93,7 +93,7 @@ internal sealed partial class TestConsensus(
 
     public ConsensusStatus Status => Shown(Seen);
 
-    public int StateVersion { get; set; }
+    public int StateVersion { get; set; } = EntryCodec.Format;
 
     /// <summary>Whether it survives corrupt rows, as a cluster's only voter does.</summary>
     public bool ContainsCorruption { get; set; }
@@ -275,7 +275,7 @@ internal sealed partial class TestConsensus(
     }
 
     /// <summary>The least format of its entries, which in a real cluster is the state version.</summary>
-    public int EntryFormat { get; set; }
+    public int EntryFormat { get; set; } = EntryCodec.Format;
 
     /// <summary>The log so far, as a snapshot of the disk has it.</summary>
     public (long Term, byte[] Entry)[] CopyLog()
@@ -289,7 +289,6 @@ internal sealed partial class TestConsensus(
     /// <summary>Starts an empty node on a copy of a log, with timelines.</summary>
     public void StartOn((long Term, byte[] Entry)[] log)
     {
-        EntryFormat = EntryFormats.OfTimelines;
         foreach (var (term, entry) in log)
         {
             Apply(_log.Count + 1, term, entry);
