@@ -139,11 +139,6 @@ internal sealed class GlobalOptions
             Time = terminal.Time,
             Endpoints = endpoints,
             HedgeWrites = parsed.GetValue(HedgeWrites),
-            OnStateVersionRaised = version =>
-                terminal.Error.WriteLine(
-                    $"warning: the cluster's state version has risen to {version}. No node can be "
-                        + "rolled back to a release that does not support it."
-                ),
             ReadFrom = (parsed.GetValue(ReadFrom) ?? terminal.Environment("RAFT_READ_FROM"))?.ToLowerInvariant() switch
             {
                 null or "" => null,

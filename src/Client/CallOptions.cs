@@ -128,7 +128,7 @@ public sealed record WriteOptions
 
     /// <summary>
     /// For a put: whether the row comes from an export. It may then have up to 5 MiB, and a past revision as its key in
-    /// a table that makes such keys. Nodes before 0.4.0 reject that.
+    /// a table that makes such keys.
     /// </summary>
     public bool IsImport { get; init; }
 

@@ -59,16 +59,16 @@ public sealed record NodeReport
     /// <summary>The damage that the last check of its files found; null for none.</summary>
     public string? Damage { get; init; }
 
-    /// <summary>The members for which this leader has stopped holding its log; null from an older node.</summary>
+    /// <summary>The members for which this leader has stopped holding its log.</summary>
     public IReadOnlyList<string>? TooSlowMembers { get; init; }
 
-    /// <summary>The routes and background tasks that have most recently met a bug; null from an older node.</summary>
+    /// <summary>The routes and background tasks that have most recently met a bug.</summary>
     public IReadOnlyList<InternalErrorInfo>? InternalErrors { get; init; }
 
-    /// <summary>The first indexes that have failed, each as <c>TABLE/INDEX</c>; null from an older node.</summary>
+    /// <summary>The first indexes that have failed, each as <c>TABLE/INDEX</c>.</summary>
     public IReadOnlyList<string>? FailedIndexes { get; init; }
 
-    /// <summary>What it uses outside the cluster, and fails or is slow now; null from an older node.</summary>
+    /// <summary>What it uses outside the cluster, and fails or is slow now.</summary>
     public IReadOnlyList<DependencyInfo>? Dependencies { get; init; }
 
     /// <summary>The node's replicas of tables without a leader; null if there is no such table.</summary>
@@ -77,10 +77,10 @@ public sealed record NodeReport
     /// <summary>Its certificate; null when nothing is encrypted.</summary>
     public CertificateInfo? Certificate { get; init; }
 
-    /// <summary>How many tokens its <c>--admin-token-file</c> has; null without one, or from an older node.</summary>
+    /// <summary>How many tokens its <c>--admin-token-file</c> has; null without one.</summary>
     public int? AdminTokenCount { get; init; }
 
-    /// <summary><c>token</c> and <c>cert</c>, while that rotation has not ended; null from an older node.</summary>
+    /// <summary><c>token</c> and <c>cert</c>, while that rotation has not ended.</summary>
     public IReadOnlyList<string>? UnfinishedRotations { get; init; }
 
     /// <summary>The election timeout, in milliseconds.</summary>
@@ -99,12 +99,11 @@ public sealed record NodeReport
     public long? KeepRevisions { get; init; }
 
     /// <summary>
-    /// Changes when the cluster is restored, recovered or recreated. It is null before the first write, and from an
-    /// older node.
+    /// Changes when the cluster is restored, recovered or recreated. It is null before the first write.
     /// </summary>
     public string? Incarnation { get; init; }
 
-    /// <summary>The options that should be equal on all voters; null from an older node.</summary>
+    /// <summary>The options that should be equal on all voters.</summary>
     public IReadOnlyList<NodeSetting>? Settings { get; init; }
 
     /// <summary>The options that the node was started with, without secrets.</summary>
@@ -161,7 +160,7 @@ public sealed record DependencyInfo(string Name, string Problem);
 /// <param name="NotAfter">The end of its validity.</param>
 public sealed record CertificateInfo(string? Subject, DateTimeOffset NotBefore, DateTimeOffset NotAfter)
 {
-    /// <summary>The earliest end of the certificate and the CAs above it; null from an older node.</summary>
+    /// <summary>The earliest end of the certificate and the CAs above it.</summary>
     public DateTimeOffset? ChainNotAfter { get; init; }
 
     /// <summary>The subject of the certificate with that end.</summary>
@@ -173,7 +172,7 @@ public sealed record CertificateInfo(string? Subject, DateTimeOffset NotBefore, 
     /// <summary>The same for each CA that the node trusts.</summary>
     public IReadOnlyList<string>? TrustedAuthorities { get; init; }
 
-    /// <summary>The DNS names and IP addresses that it is for; null from an older node.</summary>
+    /// <summary>The DNS names and IP addresses that it is for.</summary>
     public IReadOnlyList<string>? Names { get; init; }
 
     /// <summary>Why the node can't use the TLS files that are on its disk now; null if it can.</summary>

@@ -10,8 +10,7 @@ public partial class RaftClusterClient
     /// <param name="endpoint">The node.</param>
     /// <param name="timeout">How long to wait. The node itself waits up to two seconds for the other members.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    /// <returns>Null if the node is older than 0.8.0.</returns>
-    public async Task<RedundancyInfo?> GetRedundancyAsync(
+    public async Task<RedundancyInfo> GetRedundancyAsync(
         Uri endpoint,
         TimeSpan timeout,
         CancellationToken cancellation = default
@@ -20,16 +19,13 @@ public partial class RaftClusterClient
         ArgumentNullException.ThrowIfNull(endpoint);
         var call = new Call(HttpMethod.Get, "/v1/cluster/redundancy") { Timeout = timeout };
         var response = await _dispatcher.SendOnceAsync(call, endpoint, cancellation);
-        return response.Status switch
-        {
-            HttpStatusCode.OK => Requests.Body(
+        return response.Status is HttpStatusCode.OK
+            ? Requests.Body(
                 response,
                 RedundancyJson.Default.RedundancyInfo,
                 expected: "a verdict on the cluster's redundancy"
-            ),
-            HttpStatusCode.NotFound or HttpStatusCode.NotImplemented => null,
-            _ => throw new RaftClusterException(response.Failure, endpoint),
-        };
+            )
+            : throw new RaftClusterException(response.Failure, endpoint);
     }
 }
 

@@ -77,8 +77,7 @@ public sealed record RaftClusterOptions
 
     /// <summary>
     /// Whether to send copies of a late write if the only endpoint is a load balancer. Only one cluster can apply
-    /// them. The first write may cost an extra request, and so does each write to a node before release 0.7.0.
-    /// Default: false.
+    /// them. The first write may cost an extra request. Default: false.
     /// </summary>
     public bool HedgeWrites { get; init; }
 
@@ -126,11 +125,6 @@ public sealed record RaftClusterOptions
     /// every row. <c>DeleteAllAsync</c> does that on purpose.
     /// </summary>
     public bool RejectEmptyPrefix { get; init; }
-
-    /// <summary>
-    /// Gets the cluster's new state version if that rose during a call, which rules out a rollback. It must not throw.
-    /// </summary>
-    public Action<int>? OnStateVersionRaised { get; init; }
 
     /// <summary>Creates the logger for the category <c>RaftCluster.Client</c>; null disables logging.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }

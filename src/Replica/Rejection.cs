@@ -31,7 +31,7 @@ internal sealed record Rejection(string Code, string? Detail, ReplicaKey? Row, I
 
     /// <summary>
     /// Whether the cluster may have applied the write nevertheless. Only the stored text tells <see cref="Undone"/>
-    /// from <see cref="Uncertain"/>. Release 0.3.0 stored a third text for both, which counts as uncertain.
+    /// from <see cref="Uncertain"/>. Any other text in a device's file counts as uncertain.
     /// </summary>
     public bool MayBeApplied => Code == OutOfStepCode && Detail != UndoneDetail;
 

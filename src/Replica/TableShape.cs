@@ -58,7 +58,7 @@ internal sealed class TableShape
         }
 
         // Insert the revision into the first column's object, as in [{"definedAt":12,"name":…}]. So the text remains an
-        // array of columns, which release 0.3.0 can still read from the device's file.
+        // array of columns, like one that a device's file has without a revision.
         var text = columns.GetRawText();
         return revision is not null && text.StartsWith("[{", StringComparison.Ordinal)
             ? FormattableString.Invariant($"[{{\"definedAt\":{revision},{text[2..]}")
@@ -71,7 +71,7 @@ internal sealed class TableShape
     /// <summary>Whether a column is a sum, or may be one in a table that the device has not seen yet.</summary>
     public bool MayBeSum(string column) => Text is Absent || _columns?.GetValueOrDefault(column)?.Merge is "sum";
 
-    /// <summary>Fits a row from the feed to the current columns. Older nodes send rows as they are stored.</summary>
+    /// <summary>Fits a row from the feed, which may be of another definition, to the current columns.</summary>
     /// <param name="stored">The row.</param>
     /// <param name="findCurrent">
     /// Finds the device's current version of the row, which supplies the values of columns that were added after the

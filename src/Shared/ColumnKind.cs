@@ -36,7 +36,7 @@ internal sealed record ColumnKind(
 
     public static ColumnKind Any { get; } = new("any", JsonValueKind.Undefined);
 
-    /// <summary>A timestamp. It is a string with a format, because older clients reject an unknown type.</summary>
+    /// <summary>A timestamp. Definitions have it as a string with a format.</summary>
     public static ColumnKind Time { get; } =
         new(
             "string",

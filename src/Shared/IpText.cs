@@ -5,8 +5,8 @@ using System.Text.RegularExpressions;
 namespace RaftCluster.Shared;
 
 /// <summary>
-/// Parses the IP addresses that people type. Releases up to 0.7.0 accepted leading zeros in the last octet of an IPv6
-/// address, as in <c>::ffff:10.0.0.010</c>, which <see cref="IPAddress"/> rejects. That octet stays decimal.
+/// Parses the IP addresses that people type. It accepts leading zeros in the last octet of an IPv6 address, as in
+/// <c>::ffff:10.0.0.010</c>, which <see cref="IPAddress"/> rejects. That octet is decimal.
 /// </summary>
 internal static partial class IpText
 {

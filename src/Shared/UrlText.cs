@@ -6,8 +6,8 @@ using System.Text.RegularExpressions;
 namespace RaftCluster.Shared;
 
 /// <summary>
-/// Parses the absolute URLs of options, requests and rows. Releases up to 0.7.0 accepted some malformed IPv6 hosts,
-/// such as <c>[fd00::5/64]</c>, which <see cref="Uri"/> rejects. Such a URL keeps the meaning that it had.
+/// Parses the absolute URLs of options, requests and rows. Stored URLs may have malformed IPv6 hosts, such as
+/// <c>[fd00::5/64]</c>, which <see cref="Uri"/> rejects. Such a URL keeps the meaning that it had.
 /// </summary>
 internal static partial class UrlText
 {

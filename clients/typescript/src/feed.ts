@@ -148,7 +148,7 @@ function positionOf(revision: number, row: Change<unknown> | undefined): string 
   return row && row.key64 === undefined ? `${revision}/${row.table}/${row.key}` : undefined
 }
 
-/** The rows are compacted or of another history, their key is too long for a URL, or the node is older than 0.4.0. */
+/** The rows are compacted or of another history, or their key is too long for a URL. */
 function rejectsResume(error: unknown): boolean {
   return error instanceof RaftClusterError && [400, 410, 414, 431].includes(error.status ?? 0)
 }

@@ -256,8 +256,8 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   }
 
   /**
-   * Changes some fields of a row, by a merge patch or by steps: `steps => steps.set(['lines', 0, 'count'], 2)`. Steps
-   * require state version 9. It fails with the code `absent` if there is no such row.
+   * Changes some fields of a row, by a merge patch or by steps: `steps => steps.set(['lines', 0, 'count'], 2)`.
+   * It fails with the code `absent` if there is no such row.
    */
   async patch(
     key: string,

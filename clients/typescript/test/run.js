@@ -62,11 +62,11 @@ function controlOf(cluster) {
 /** Playwright hides preflights, so a proxy counts them. */
 async function checkPreflights(page, cluster) {
   const [target, methods, stored] = [await cluster.leaderUrl(), [], new Set()]
-  let isOld = false
+  let removesHeader = false
   const proxy = createServer((incoming, outgoing) => {
     const { method, headers, url } = incoming
     methods.push(method)
-    if (isOld) delete headers['cache-control']
+    if (removesHeader) delete headers['cache-control']
     incoming.pipe(request(target + url, { method, headers }, response => {
       if (method === 'GET') stored.add(response.headers['cache-control']?.split(',')[0])
       response.pipe(outgoing.writeHead(response.statusCode, response.headers))
@@ -83,7 +83,7 @@ async function checkPreflights(page, cluster) {
   assert.deepEqual([values, methods.filter(one => one === 'OPTIONS').length, [...stored]], ['01234', 1, ['no-store']])
   console.log('ok: ten calls need one preflight, and the browser stores no row')
 
-  isOld = true
+  removesHeader = true
   const status = await page.evaluate(async options => {
     const { kv } = new (await import('raftcluster')).RaftCluster(options)
     await kv.put('private', 'row').then(() => kv.get('private'))
@@ -91,7 +91,7 @@ async function checkPreflights(page, cluster) {
   }, { nodes: `http://127.0.0.1:${proxy.address().port}`, token })
   proxy.close().closeAllConnections()
   assert.equal(status, 401)
-  console.log('ok: the browser stores no row of a node that ignores a request for no-store')
+  console.log('ok: the browser stores no row if a proxy removes the request for no-store')
 }
 
 const server = createServer(serve).listen(0, '127.0.0.1')

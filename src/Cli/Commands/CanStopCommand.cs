@@ -42,18 +42,15 @@ internal static class CanStopCommand
 
         var info = await RedundancyQuery.AskAsync(context, client, views);
         var answer = info?.Members.FirstOrDefault(member => member.Id == id);
-        var why = (info, answer) switch
-        {
-            (_, { CanStop: true }) => null,
-            (null, _) when leader is not null => await AskEarlierReleaseAsync(context, client, id),
-            _ => answer?.Reason
+        var why = answer is { CanStop: true }
+            ? null
+            : answer?.Reason
                 ?? new(
                     "unknown",
                     info is { Problems: [{ Code: "unknown" } first, ..] }
                         ? first.Detail
                         : "no leader has confirmed the members"
-                ),
-        };
+                );
         if (context.Json)
         {
             await context.PrintJsonAsync(
@@ -69,23 +66,5 @@ internal static class CanStopCommand
         return why is null
             ? ExitCodes.Ok
             : context.Fail(ExitCodes.PreconditionFailed, why.Code, $"{id} can't be stopped now: {why.Detail}");
-    }
-
-    /// <summary>Nodes of earlier releases give no answer, so this is stricter than theirs would be.</summary>
-    private static async Task<RedundancyIssue?> AskEarlierReleaseAsync(
-        CommandContext context,
-        RaftClusterClient client,
-        string id
-    )
-    {
-        var snapshot = await ClusterSnapshot.TakeAsync(context, client);
-        if (snapshot.Replicas.Contains(id))
-        {
-            return null;
-        }
-
-        return snapshot.WhyNotSpared(id) is { } why
-            ? new("unknown", why)
-            : (await RedundancyQuery.ReadPlacementsAsync(context, client, snapshot.Members[0].Leader)).FirstOrDefault();
     }
 }

@@ -104,7 +104,7 @@ internal sealed class MemberReplacement(CommandContext context, RaftClusterClien
                 return;
             }
 
-            // The node's own --promote is in effect if it joined first, or if the cluster's upgrade is not finished.
+            // The node's own --promote is in effect if it joined first.
             if (replacement is { Promote: "manual" or "never" })
             {
                 _ = await client.Members.AlterAsync(id, new MemberChange { Promote = "auto" }, context.Cancellation);

@@ -24,8 +24,8 @@ internal static class RedundancyQuery
                 .Select(view => view.Url)
         );
 
-    /// <summary>Asks one node after the other, because in a rolling upgrade only some of them can answer.</summary>
-    /// <returns>Null if all are of earlier releases. If none answers for another reason, that is the problem.</returns>
+    /// <summary>Asks one node after the other, until one answers. If none does, that is the problem.</summary>
+    /// <returns>Null if there is no node to ask.</returns>
     internal static async Task<RedundancyInfo?> AskAsync(
         CommandContext context,
         RaftClusterClient client,
@@ -37,13 +37,7 @@ internal static class RedundancyQuery
         {
             try
             {
-                if (
-                    await client.GetRedundancyAsync(node, context.QueryTimeout + _surveyTime, context.Cancellation) is
-                    { } info
-                )
-                {
-                    return info;
-                }
+                return await client.GetRedundancyAsync(node, context.QueryTimeout + _surveyTime, context.Cancellation);
             }
             catch (RaftClusterException failed)
             {
@@ -56,57 +50,6 @@ internal static class RedundancyQuery
         }
 
         return failure;
-    }
-
-    /// <summary>Finds the problems of sharded tables in a cluster whose nodes are all of earlier releases.</summary>
-    internal static async Task<List<RedundancyIssue>> ReadPlacementsAsync(
-        CommandContext context,
-        RaftClusterClient client,
-        ExaminedNode? leader
-    )
-    {
-        List<RedundancyIssue> problems = [];
-        foreach (var table in (leader?.Report?.Copies?.Placed ?? []).Select(placed => placed.Table))
-        {
-            try
-            {
-                var placement = await client.Tables.GetPlacementAsync(table, context.Cancellation);
-                var fewest = Math.Min(
-                    placement.N,
-                    placement.Members.Sum(member => member.Partitions) / placement.Partitions
-                );
-                if (placement.Degraded > 0)
-                {
-                    problems.Insert(
-                        0,
-                        new(
-                            "repairing",
-                            Plural.Partitions(
-                                placement.Degraded,
-                                table,
-                                "has lost a replica, and is not repaired yet",
-                                "have lost a replica, and are not repaired yet"
-                            ),
-                            Table: table
-                        )
-                    );
-                }
-                else if (fewest < 3)
-                {
-                    problems.Add(
-                        new("too-few-replicas", $"partitions of {table} have fewer than 3 replicas", Table: table)
-                    );
-                }
-            }
-            catch (RaftClusterException failed)
-            {
-                problems.Add(
-                    new("unknown", $"the placement of {table} can't be read: {RootCause.Of(failed)}", Table: table)
-                );
-            }
-        }
-
-        return problems;
     }
 
     /// <summary>Says on standard error what the cluster lacks. Other output shows a missing leader or node.</summary>

@@ -80,7 +80,7 @@ internal static class ScopeAdvice
         }
         catch (Exception failed) when (failed is RaftClusterException or OperationCanceledException)
         {
-            // The token is made, and an older node does not say who the caller is.
+            // The token is made, so the command must not fail for this advice.
         }
     }
 

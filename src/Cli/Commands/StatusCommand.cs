@@ -166,10 +166,9 @@ internal static class StatusCommand
             }
         }
 
-        // A sentence on whether the cluster uses the newest formats.
-        if (report.Formats is { } formats)
+        if (UpgradeState.Of(report.Views) is { } upgrade)
         {
-            await terminal.Out.WriteLineAsync(formats);
+            await terminal.Out.WriteLineAsync(upgrade.Summary);
         }
 
         foreach (var line in report.Views.SelectMany(BackupLines))
@@ -230,9 +229,9 @@ internal static class StatusCommand
             await RedundancyQuery.WarnAsync(context, report.Redundancy);
         }
 
-        // Nodes of earlier releases report only this part of the redundancy, and --json has always warned of it.
-        var statuses = report.Views.Select(view => view.Status).Where(_ => report.Redundancy is null || context.Json);
-        foreach (var status in statuses.Where(status => status?.IncompleteCopies > 0))
+        // Of all problems of the redundancy, --json warns only of this one.
+        var statuses = report.Views.Select(view => view.Status);
+        foreach (var status in statuses.Where(status => context.Json && status?.IncompleteCopies > 0))
         {
             await context.Terminal.Error.WriteLineAsync(
                 $"raftctl: {status!.Node}'s replica of {status.IncompleteCopies} of the leaderless tables is "

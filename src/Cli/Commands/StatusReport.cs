@@ -7,7 +7,7 @@ namespace RaftCluster.Cli;
 internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, string? Failure)
 {
     /// <summary>A node reports a probe of its disk as hung only after this time.</summary>
-    internal static readonly TimeSpan ProbeVerdictDelay = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan _probeVerdictDelay = TimeSpan.FromSeconds(3);
 
     /// <summary>Whether the node responded but belongs to another cluster.</summary>
     internal bool IsForeign { get; private init; }
@@ -37,10 +37,7 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
         views.Select(static view => view.Mismatch).FirstOrDefault(static advice => advice is not null)
         ?? Cli.Failure.NoClusterHint;
 
-    /// <summary>
-    /// Has the node write to its disk now. An idle node notices a hung disk only after seconds, and one of an earlier
-    /// release only this way.
-    /// </summary>
+    /// <summary>Has the node write to its disk now. An idle node notices a hung disk only after seconds.</summary>
     internal async Task<NodeView> ProbeDiskAsync(
         RaftClusterClient client,
         TimeSpan timeLimit,
@@ -55,7 +52,7 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
         var failure = DiskFailure ?? await AskAsync();
         if (failure is null && time.GetElapsedTime(startedAt) >= 0.8 * probeWait)
         {
-            await Task.Delay(ProbeVerdictDelay, time, cancellation);
+            await Task.Delay(_probeVerdictDelay, time, cancellation);
             failure = await AskAsync();
         }
 
@@ -149,7 +146,7 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
     /// <summary>The newest state version that a cluster can reach while a voter is down.</summary>
     internal const int LastRaisedWithoutAll = 8;
 
-    /// <summary>Which members may be stopped; null if the nodes are of earlier releases.</summary>
+    /// <summary>Which members may be stopped; null if no node has responded.</summary>
     internal RedundancyInfo? Redundancy { get; init; }
 
     internal static StatusReport Of(ImmutableArray<NodeView> views)
@@ -224,49 +221,6 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
             );
             return $"the nodes run different versions: {nodes}; "
                 + $"the cluster's state version is {known.Max(status => status.StateVersion)}";
-        }
-    }
-
-    /// <summary>Describes whether the cluster uses the newest formats; null if no node reports it.</summary>
-    internal string? Formats
-    {
-        get
-        {
-            var known = Views.Select(view => view.Status).OfType<ClusterStatus>().ToArray();
-            if (known.Max(status => status.StateVersion) is not { } used)
-            {
-                return null;
-            }
-
-            // OwnStateVersion is the newest that a node can apply. An operator may have limited it to less than the
-            // node's release supports, so this program's own number counts too.
-            var newest = Math.Max(NewestStateVersion, known.Max(status => status.OwnStateVersion) ?? 0);
-            if (used >= newest)
-            {
-                return $"state version {used}: the newest formats";
-            }
-
-            var older = known.Where(status => status.OwnStateVersion < newest).Select(status => status.Node).ToArray();
-            var learners = known.SelectMany(status => status.Members).Where(member => member.Role == "learner");
-            var down = Views
-                .Where(view => view is { Status: null, IsReplica: false } && learners.All(one => one.Id != view.Id))
-                .Select(view => view.Id)
-                .ToArray();
-            if (older.Length + down.Length == 0)
-            {
-                return $"state version {used} of {newest}: a rollback is possible until 'raftctl upgrade finish', "
-                    + "or until a request needs a newer format";
-            }
-
-            var reachable = Math.Min(
-                known.Min(status => status.OwnStateVersion) ?? used,
-                down.Length > 0 ? LastRaisedWithoutAll : newest
-            );
-            return $"state version {used} of {newest}: "
-                + $"held back by {string.Join(", ", older.Concat(down.Select(id => $"{id} (down)")))}"
-                + (
-                    reachable > used ? $"; a request may still raise it to {reachable}, which rules out a rollback" : ""
-                );
         }
     }
 

@@ -34,16 +34,7 @@ internal static class TopCommand
 
     private static async Task<int> RunAsync(CommandContext context, RaftClusterClient client, int minutes)
     {
-        TopReport top;
-        try
-        {
-            top = await client.GetTopAsync(minutes, context.Cancellation);
-        }
-        catch (RaftClusterException old) when (old.Code == "no-such-resource")
-        {
-            return context.Fail(ExitCodes.Rejected, "not-supported", "the node runs a release before 0.6.0");
-        }
-
+        var top = await client.GetTopAsync(minutes, context.Cancellation);
         foreach (var (node, failure) in top.Missing)
         {
             await context.Terminal.Error.WriteLineAsync(RowText.Printable($"raftctl: {node} is left out: {failure}"));

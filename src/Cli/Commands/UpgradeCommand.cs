@@ -10,16 +10,9 @@ internal static class UpgradeCommand
     {
         var finish = new Command(
             "finish",
-            "Lets the cluster use the newest formats. Older releases can't run in it afterwards."
+            "Raises the state version, so that the cluster uses the newest formats. This rules out a rollback."
         );
-        finish.SetAction(
-            CommandContext.ClientAction(
-                terminal,
-                globals,
-                FinishAsync,
-                static options => options with { OnStateVersionRaised = null }
-            )
-        );
+        finish.SetAction(CommandContext.ClientAction(terminal, globals, FinishAsync));
         return new Command("upgrade", "Finishes an upgrade.") { finish };
     }
 
@@ -30,24 +23,20 @@ internal static class UpgradeCommand
         {
             members = await client.Members.FinishUpgradeAsync(context.Cancellation);
         }
-        catch (RaftClusterException old) when (old.Code is "not-supported" || old.Problem?.Status is 404)
+        catch (RaftClusterException rejected) when (rejected.Problem is { Code: "not-supported", Detail: { } why })
         {
-            // A release without this endpoint responds with 404. Otherwise the node's own message has the reason.
             return context.Fail(
                 ExitCodes.Rejected,
                 "not-supported",
-                old.Problem is { Status: not 404, Detail: { } why }
-                    ? why
-                    : "a node runs an older release; nothing was done",
-                "Start every member with the new release, and without --state-version. 'raftctl status' shows "
-                    + "each member's version."
+                why,
+                "Start every member with the new release. 'raftctl status' shows each member's version."
             );
         }
 
         await context.PrintAsync(
             new UpgradeLine(members.StateVersion),
             CliJson.Readable.UpgradeLine,
-            $"the cluster uses the newest formats: state version {members.StateVersion}"
+            $"the cluster uses the newest formats: state version {members.StateVersion}; no rollback is possible"
         );
         return ExitCodes.Ok;
     }

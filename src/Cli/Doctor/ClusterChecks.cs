@@ -335,8 +335,7 @@ internal static class ClusterChecks
                     + "complete one. To keep the newer data, move those directories aside."
             );
 
-        // A node that was upgraded from an older release does not know the time of the first write, so its last write
-        // is used.
+        // A data directory may have no record of the first write. Its last write is then the earliest that is known.
         static DateTimeOffset? EarliestWrite(ExaminedNode node) =>
             node.Report?.FirstWriteAt ?? node.Report?.LastWriteAt;
 
@@ -451,12 +450,17 @@ internal static class ClusterChecks
                     "; ",
                     versions.Select(group => $"{string.Join(", ", group.Select(node => node.Name))}: {group.Key}")
                 ),
-                "This is normal during a rolling upgrade; otherwise upgrade the older nodes."
+                "This is normal during a rolling upgrade; otherwise upgrade all nodes to the same release."
             );
         }
         else if (versions.Count == 1)
         {
             yield return new Finding(Severity.Good, check, Node: null, $"all nodes run {versions[0].Key}");
+        }
+
+        if (UpgradeState.Of(nodes.Select(node => node.View)) is { } state && (state.IsUnfinished || state.IsBelowFloor))
+        {
+            yield return new Finding(Severity.Note, check, Node: null, state.Summary, state.Advice);
         }
     }
 

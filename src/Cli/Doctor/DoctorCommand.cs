@@ -95,15 +95,6 @@ internal static class DoctorCommand
             ? await DependencyChecks.OfIssuersAsync(client, timeLimit, context.Cancellation)
             : [];
         var redundancy = await RedundancyQuery.AskAsync(context, client, views);
-        if (
-            redundancy is null
-            && await RedundancyQuery.ReadPlacementsAsync(context, client, ExaminedNode.LeaderOf(nodes))
-                is [_, ..] problems
-        )
-        {
-            redundancy = new RedundancyInfo(Redundant: false, Degraded: true, problems, Members: []);
-        }
-
         var findings = Examine(nodes, incarnation, redundancy).Findings;
         return (nodes, new Examination([.. findings, .. sites, .. subscriptions, .. issuers]));
 

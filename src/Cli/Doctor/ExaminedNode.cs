@@ -4,7 +4,7 @@ namespace RaftCluster.Cli;
 
 /// <summary>The evidence on one node, for the doctor and for a rolling restart.</summary>
 /// <param name="View">Its view of the cluster.</param>
-/// <param name="Report">The node's report; null if it sent none, or its version has none.</param>
+/// <param name="Report">The node's report; null if it sent none.</param>
 /// <param name="ClockOffsetMs">By how many milliseconds its clock is ahead of this machine's.</param>
 /// <param name="UncertaintyMs">The uncertainty of the clock offset: half of the request's round trip.</param>
 internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double ClockOffsetMs, double UncertaintyMs)
@@ -114,7 +114,7 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
             }
             catch (RaftClusterException)
             {
-                // The node sent its view but no report: it is an older version, or has just stopped.
+                // The node sent its view but no report: it has just stopped, or the token may not read it.
                 break;
             }
         }

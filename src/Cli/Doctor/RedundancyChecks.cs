@@ -8,7 +8,6 @@ internal static class RedundancyChecks
     private const string Check = "redundancy";
     private const string Wait = "Stop no other node until 'raftctl node can-stop' allows it.";
 
-    /// <summary>The verdict is null if the nodes are of earlier releases.</summary>
     internal static IEnumerable<Finding> Of(IReadOnlyList<ExaminedNode> nodes, RedundancyInfo? info) =>
         [
             .. info is { Redundant: true }

@@ -1,7 +1,3 @@
-using System.Globalization;
-using RaftCluster.Client;
-using static RaftCluster.Cli.ClusterChecks;
-
 namespace RaftCluster.Cli;
 
 /// <summary>Compares the nodes' options. The nodes say which of them must match.</summary>
@@ -16,11 +12,8 @@ internal static class SettingChecks
 
     private static IEnumerable<Finding> Profile(List<ExaminedNode> nodes)
     {
-        // A node of an earlier release has neither the profile nor this setting. An explicit "none" is a decision.
-        var without = nodes.FindAll(node =>
-            SettingsOf(node.Report!).Any(setting => setting.Name == "unique-ids")
-            && !node.Report!.Options.ContainsKey("profile")
-        );
+        // An explicit "none" is a decision.
+        var without = nodes.FindAll(node => !node.Report!.Options.ContainsKey("profile"));
         if (without.Count > 0)
         {
             yield return new Finding(
@@ -49,8 +42,7 @@ internal static class SettingChecks
                 $"Restart it with {option}. See docs/runbooks/RaftClusterNodeWithoutAuthentication.md."
             );
 
-        static bool RequiresTokens(ExaminedNode node) =>
-            node.Report!.AdminTokenCount is not null || node.Report.Options.ContainsKey("admin-token-file");
+        static bool RequiresTokens(ExaminedNode node) => node.Report!.AdminTokenCount is not null;
 
         static bool RequiresCertificates(ExaminedNode node) =>
             bool.TryParse(node.Report!.Options.GetValueOrDefault("tls-client-required"), out var isOn) && isOn;
@@ -58,7 +50,7 @@ internal static class SettingChecks
 
     private static IEnumerable<Finding> Differences(IEnumerable<ExaminedNode> nodes) =>
         from node in nodes
-        from setting in SettingsOf(node.Report!).DistinctBy(each => each.Name)
+        from setting in node.Report!.Settings ?? []
         group (Node: node, Setting: setting) by setting.Name into option
         let values = option.GroupBy(each => each.Setting.Value, each => each.Node).ToList()
         where values.Count > 1
@@ -70,20 +62,6 @@ internal static class SettingChecks
             $"--{option.Key} differs: {string.Join("; ", values.Select(same => $"{same.Key} at {NamesOf(same)}"))}",
             mustMatch ? "Start all nodes with the same value, or the behaviour changes with the leader." : null
         );
-
-    // Nodes of earlier releases report only the first four.
-    private static NodeSetting[] SettingsOf(NodeReport report) =>
-        [
-            new("election-timeout", Ms(report.ElectionTimeoutMs), MustMatch: true),
-            new("heartbeat-interval", Ms(report.HeartbeatIntervalMs), MustMatch: true),
-            new("keep-history", report.KeepHistoryMs is { } age ? Ms(age) : "forever", MustMatch: true),
-            new(
-                "keep-revisions",
-                report.KeepRevisions?.ToString(CultureInfo.InvariantCulture) ?? "all",
-                MustMatch: true
-            ),
-            .. report.Settings ?? [],
-        ];
 
     private static string NamesOf(IEnumerable<ExaminedNode> nodes) =>
         string.Join(", ", nodes.Select(node => node.Name));

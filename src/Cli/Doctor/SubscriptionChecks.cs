@@ -13,8 +13,8 @@ internal static class SubscriptionChecks
     private const double MaxHoldFraction = 0.8;
 
     /// <summary>
-    /// Fetches the subscriptions from the leader, and checks them. If that fails or times out, as with an older node or
-    /// a token that may not see them, there is no finding.
+    /// Fetches the subscriptions from the leader, and checks them. If that fails or times out, as with a token that
+    /// may not see them, there is no finding.
     /// </summary>
     internal static async Task<IEnumerable<Finding>> RunAsync(
         RaftClusterClient client,

@@ -137,10 +137,8 @@ public sealed class TokenCatalog
         {
             Ttl = definition.Ttl is { } ttl ? Format(ttl) : null,
             Expires = definition.Expires,
-
-            // Empty collections are left out, because nodes before 0.4.0 reject these members even when they are empty.
-            Limits = definition.Limits is { Count: > 0 } ? definition.Limits : null,
-            Without = definition.Without is { Count: > 0 } ? definition.Without : null,
+            Limits = definition.Limits,
+            Without = definition.Without,
         };
         return CreateAsync(name, token, definition.On, cancellation);
     }
@@ -186,7 +184,7 @@ public sealed class TokenCatalog
         return response.Status is HttpStatusCode.NotFound ? null : Encoding.UTF8.GetString(response.Body);
     }
 
-    /// <summary>Whether this site has revoked a token, or deleted an issuer. It needs state version 9.</summary>
+    /// <summary>Whether this site has revoked a token, or deleted an issuer.</summary>
     /// <param name="key">
     /// <c>token/NAME/SHA256</c> with the hash from <see cref="ExportAsync"/>, <c>token/NAME</c> for a user with a
     /// password, or <c>issuer/NAME</c>.

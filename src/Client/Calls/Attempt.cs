@@ -87,8 +87,6 @@ internal sealed record ResponseHeaders(
     /// <summary>Whether the node advises its clients to use another one.</summary>
     internal bool IsSlow { get; init; }
 
-    internal long? RaisedStateVersion { get; init; }
-
     /// <summary>The rows that the node read for a list.</summary>
     internal long? Scanned { get; init; }
 

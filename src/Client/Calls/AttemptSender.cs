@@ -123,16 +123,7 @@ internal sealed partial class AttemptSender(
             );
             var parsed = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
             addresses.Observe(endpoint, IssuedSession(call.Session, parsed));
-            if (parsed.Headers.RaisedStateVersion is { } raised)
-            {
-                options.OnStateVersionRaised?.Invoke(int.CreateSaturating(raised));
-            }
-
-            return parsed with
-            {
-                SentAt = timer.StartedAt,
-                Endpoint = endpoint,
-            };
+            return parsed with { SentAt = timer.StartedAt, Endpoint = endpoint };
         }
         catch (OperationCanceledException stopped)
         {

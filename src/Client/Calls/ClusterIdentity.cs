@@ -4,11 +4,11 @@ using System.Buffers.Text;
 
 namespace RaftCluster.Client;
 
-/// <summary>The cluster that a response came from. Nodes of every release put it into their session tokens.</summary>
+/// <summary>The cluster that a response came from. Nodes put it into their session tokens.</summary>
 /// <param name="Id">By default a hash of the first members, so two clusters with equal options have the same.</param>
 /// <param name="NonceOrEpoch">
 /// Distinguishes clusters with the same id. It is 30 bits of the nonce, a random number that a new cluster draws. A
-/// cluster without one (restored, recovered, or created by an old release) has its epoch here, which counts its
+/// cluster without one (restored, recovered, or stored without a nonce) has its epoch here, which counts its
 /// restores and recoveries. Null from a node without data, which does not know the nonce yet.
 /// </param>
 internal readonly record struct ClusterIdentity(ulong Id, int? NonceOrEpoch)

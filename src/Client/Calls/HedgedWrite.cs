@@ -6,7 +6,7 @@ namespace RaftCluster.Client;
 /// </summary>
 internal static class HedgedWrite
 {
-    /// <summary>Carries <see cref="Call.BoundTo"/>. Other clusters reject it, and so do nodes before 0.7.0.</summary>
+    /// <summary>Carries <see cref="Call.BoundTo"/>. Other clusters reject it.</summary>
     internal const string Header = "Raft-Hedge";
 
     private const int MaxRequests = 3;

@@ -72,7 +72,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     internal Call Write(string name, HttpMethod method, string target, ReadOnlyMemory<byte> body, WriteOptions write)
     {
         write = user is null ? write : write with { Session = write.Session ?? user };
-        var headers = WriteHeaders(name, write);
+        var headers = WriteHeaders(write);
         var grantSession = GrantSessionOf(write);
         var otherSitesToken = TokenOfOtherSites(write.Session, target);
 
@@ -105,19 +105,12 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     }
 
     /// <summary>The headers for a write's precondition, durability, fences, quorum and context.</summary>
-    private static List<(string, string)> WriteHeaders(string name, WriteOptions write)
+    private static List<(string, string)> WriteHeaders(WriteOptions write)
     {
         var headers = new List<(string, string)>(2);
         if (write.When is { Header: { } condition, Value: { } value })
         {
             headers.Add((condition, value));
-        }
-
-        if (name == "table.define")
-        {
-            // This is for nodes of release 0.3.0. They take a request without User-Agent to be from the client of
-            // 0.2.0, which omitted a definition's sites in order to stop sharing the table.
-            headers.Add(("User-Agent", "RaftCluster.Client"));
         }
 
         if (write.Durability is not Durability.Quorum)

@@ -168,7 +168,7 @@ internal static class RetryPolicy
     private static bool IsResult(Attempt.Responded response) =>
         (int)response.Status is >= 200 and < 300
         || response.Status is HttpStatusCode.NotModified
-        // A missing row is a valid result. An unknown path is a client bug or an older node.
+        // A missing row is a valid result. An unknown path is an error.
         || (response.Status is HttpStatusCode.NotFound && response.Problem?.Code is not "no-such-resource")
         // A failed condition on a row is a valid result too, but a stale fence is an error.
         || (response.Status is HttpStatusCode.PreconditionFailed && response.Problem?.Code is not FencedCode);

@@ -56,9 +56,6 @@ internal sealed class WriteBatcher(
     /// <summary>An estimate of an item's bytes besides its value.</summary>
     private const int ItemOverheadBytes = 512;
 
-    /// <summary>How long writes are sent individually to a node that does not support batches.</summary>
-    private static readonly TimeSpan _unbatchedPeriod = TimeSpan.FromSeconds(30);
-
     private static readonly JsonWriterOptions _writing = new()
     {
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
@@ -68,9 +65,6 @@ internal sealed class WriteBatcher(
     private static readonly ExecutionContext _emptyContext = CaptureEmptyContext();
 
     private readonly ConcurrentDictionary<(Uri Endpoint, string? Token), NodeQueue> _queues = new();
-
-    // When a node was found not to support batches.
-    private readonly ConcurrentDictionary<Uri, long> _unbatchedSince = new();
 
     private readonly TimeProvider _time = options.Time;
 
@@ -87,11 +81,6 @@ internal sealed class WriteBatcher(
     /// <returns>The attempt's result; null if nothing was applied and the write must be sent unbatched.</returns>
     internal async Task<Attempt?> TryAsync(Call call, Uri endpoint, TimeSpan limit, CancellationToken cancellation)
     {
-        if (_unbatchedSince.TryGetValue(endpoint, out var since) && _time.GetElapsedTime(since) < _unbatchedPeriod)
-        {
-            return null;
-        }
-
         var waiting = new PendingWrite(call, _time.GetTimestamp(), limit);
         using var end = new CancellationTokenSource(limit, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(end.Token, cancellation);
@@ -255,7 +244,7 @@ internal sealed class WriteBatcher(
 
             // The batch runs as long as its most patient caller waits. No single caller may cancel it for the others.
             var attempt = await send(call, endpoint, batch.Max(waiting => waiting.Left(_time)), CancellationToken.None);
-            Complete(endpoint, batch, attempt);
+            Complete(batch, attempt);
         }
         catch (Exception failure)
         {
@@ -273,7 +262,7 @@ internal sealed class WriteBatcher(
         }
     }
 
-    private void Complete(Uri endpoint, List<PendingWrite> batch, Attempt attempt)
+    private void Complete(List<PendingWrite> batch, Attempt attempt)
     {
         if (attempt is Attempt.Responded { Status: HttpStatusCode.OK } response)
         {
@@ -294,11 +283,6 @@ internal sealed class WriteBatcher(
 
         // A write that is sent alone asks the provider again, which may have a newer token by now.
         isRejected |= _provider is not null && attempt is Attempt.Responded { Status: HttpStatusCode.Unauthorized };
-        if (attempt is Attempt.Responded { Status: HttpStatusCode.NotFound })
-        {
-            // The node is too old to support batches, so send writes individually for a while.
-            _unbatchedSince[endpoint] = _time.GetTimestamp();
-        }
 
         // After a rejection, which one invalid item is enough for, null makes each caller send its write alone and get
         // its own response. Any other failure, such as a broken connection, is the result of every write.

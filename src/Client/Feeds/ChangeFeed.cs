@@ -171,8 +171,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     }
 
     /// <summary>
-    /// Whether the snapshot must restart: its revision is compacted, the URL is too long, or the node is older than
-    /// 0.4.0.
+    /// Whether the snapshot must restart: its revision is compacted or of another history, or the URL is too long.
     /// </summary>
     private static bool RejectsResume(Attempt? failed) =>
         failed

@@ -64,7 +64,7 @@ public sealed class ClusterMembers
 
     /// <summary>
     /// Raises the cluster's state version to the newest, after which a downgrade is no longer possible. It is rejected
-    /// with <c>not-supported</c> while a voter is down, or a member runs an older release.
+    /// with <c>not-supported</c> while a voter is down, or a member has not been upgraded.
     /// </summary>
     /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> FinishUpgradeAsync(CancellationToken cancellation = default) =>
@@ -80,7 +80,7 @@ public sealed class ClusterMembers
         new(method, target)
         {
             Body = body,
-            // Without it, a node takes "promote":"auto" for the default that raftctl sent up to 0.6.0.
+            // Without it, a node of 0.8.0 lets the new member's --promote overrule "promote":"auto".
             Headers = [("User-Agent", "RaftCluster.Client")],
             ContentType = body.Length > 0 ? "application/json" : null,
             PrefersLeader = true,

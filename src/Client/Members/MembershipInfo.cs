@@ -96,8 +96,7 @@ public sealed record MemberChange
     public string? Peer { get; init; }
 
     /// <summary>
-    /// Changes the addresses even if the cluster loses its quorum until the member responds at the new ones. Nodes
-    /// before 0.7.0 accept only null.
+    /// Changes the addresses even if the cluster loses its quorum until the member responds at the new ones.
     /// </summary>
     public bool? Force { get; init; }
 

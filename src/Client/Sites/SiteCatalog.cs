@@ -316,25 +316,7 @@ public sealed class SiteCatalog
                     ? Precondition.AtRevision(onlyChecks ? revision - 1 : revision)
                     : Precondition.Absent,
             };
-            var changed = change(found);
-            try
-            {
-                result = await tables.ReplaceAsync(table, changed, unchanged, force, cancellation);
-            }
-            catch (RaftClusterException rejected) when (changed.Sites is [] && rejected.Code == "malformed")
-            {
-                // A node of release 0.2.0 rejects an empty list of sites. It ends a sharing if the list is omitted.
-                result = await tables.ReplaceAsync(
-                    table,
-                    changed with
-                    {
-                        Sites = null,
-                    },
-                    unchanged,
-                    force,
-                    cancellation
-                );
-            }
+            result = await tables.ReplaceAsync(table, change(found), unchanged, force, cancellation);
         } while (result is DefineResult.Refused && !onlyChecks);
     }
 

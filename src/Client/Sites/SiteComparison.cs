@@ -14,7 +14,7 @@ public sealed record SiteComparison
     /// <summary>How many rows were found to differ, at either site, and are not known to be repaired.</summary>
     public long Differing { get; init; }
 
-    /// <summary>Whether the other site's version also supports comparison.</summary>
+    /// <summary>Whether the other site compares too. It may be false before the first contact.</summary>
     public bool IsMutual { get; init; }
 
     /// <summary>What this site found in its last comparison; null for none.</summary>

@@ -18,7 +18,7 @@ public sealed record SiteList
     /// <summary>The version of the leader's program.</summary>
     public string? Version { get; init; }
 
-    /// <summary>The newest format of changes that this site takes. From 6 on, a failover moves its guards.</summary>
+    /// <summary>The newest format of changes that this site takes.</summary>
     public int Format { get; init; }
 
     /// <summary>How long history is retained for an unreachable site, in milliseconds.</summary>
@@ -120,7 +120,7 @@ public sealed record SiteInfo
     /// <summary>The version of its program; null before it has responded.</summary>
     public string? Version { get; init; }
 
-    /// <summary>The newest format of changes that it takes. From 5 on, it can be a standby.</summary>
+    /// <summary>The newest format of changes that it takes.</summary>
     public int Format { get; init; }
 
     /// <summary>The site's original id, which a restore preserves; null before it has responded.</summary>
@@ -143,7 +143,7 @@ public sealed record SiteInfo
     /// <summary>The table that is being copied from it; null for none.</summary>
     public string? Copying { get; init; }
 
-    /// <summary>How far the rows of both were compared; null from nodes of older versions.</summary>
+    /// <summary>How far the rows of both were compared.</summary>
     public SiteComparison? Comparison { get; init; }
 
     /// <summary>Why replication from the site is stalled, as a sentence; null if it is not.</summary>

@@ -34,7 +34,7 @@ public sealed record SubscriptionStatus(
     /// <summary>The name of the token that owns it; null for none.</summary>
     public string? Owner { get; init; }
 
-    /// <summary>Whether no read-only token but the owner may take its events. Nodes before 0.8.0 don't tell.</summary>
+    /// <summary>Whether no read-only token but the owner may take its events.</summary>
     public bool Exclusive { get; init; }
 
     /// <summary>Why it is paused or lost, or is active but blocked by failing keys.</summary>

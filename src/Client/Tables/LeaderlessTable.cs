@@ -162,10 +162,10 @@ public enum ColumnMerge
 /// <param name="Peers">The other voters.</param>
 public sealed record CopiesInfo(int Incomplete, double CompareEveryMs, IReadOnlyList<CopyPeerInfo> Peers)
 {
-    /// <summary>On the leader: the status of each placed table. Null from older nodes.</summary>
+    /// <summary>On the leader: the status of each placed table.</summary>
     public IReadOnlyList<PlacedInfo>? Placed { get; init; }
 
-    /// <summary>The files in its data folder with rows that it has set aside; null from older nodes.</summary>
+    /// <summary>The files in its data folder with rows that it has set aside.</summary>
     public IReadOnlyList<string>? LostFiles { get; init; }
 }
 

@@ -29,7 +29,7 @@ public sealed record TablePlacement(
     IReadOnlyList<string> Warnings
 )
 {
-    /// <summary>The members that hold up moves or a removal; null when the node is older than 0.4.0.</summary>
+    /// <summary>The members that hold up moves or a removal.</summary>
     public IReadOnlyList<string>? WaitsFor { get; init; }
 }
 

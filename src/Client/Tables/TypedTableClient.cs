@@ -128,7 +128,7 @@ public class TableClient<T>
         return new TypedUpdate<T>(Rows, _type, change, mayDecline: true).RunAsync(key, options, cancellationToken);
     }
 
-    /// <summary>Atomically replaces or removes the named parts of a row. It requires state version 9.</summary>
+    /// <summary>Atomically replaces or removes the named parts of a row.</summary>
     /// <param name="key">The row's key.</param>
     /// <param name="changes">Names the changes. It is called once.</param>
     /// <param name="options">The precondition and the durability.</param>

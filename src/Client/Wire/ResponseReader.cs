@@ -101,7 +101,6 @@ internal static class ResponseReader
             Copies = CopyCount.Read(First(headers, "Raft-Copies"), Number(First(headers, "Raft-Stand-Ins"))),
             Warning = First(headers, "Warning")?.Split('"') is [_, var text, ..] ? text : null,
             Scanned = Number(First(headers, "Raft-Scanned")),
-            RaisedStateVersion = Number(First(headers, "Raft-State-Version-Raised")),
             Covers = First(headers, "Raft-Covers"),
             Context = First(headers, "Raft-Context"),
             Conflicts = int.CreateSaturating(Number(First(headers, "Raft-Conflicts")) ?? 0),

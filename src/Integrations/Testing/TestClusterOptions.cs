@@ -21,6 +21,6 @@ public sealed record TestClusterOptions
     /// <summary>The first of a consecutive range with two ports per node; null picks free ports.</summary>
     public int? FirstPort { get; init; }
 
-    /// <summary>The program or assembly of another node, such as an older release's; null for the package's.</summary>
+    /// <summary>The program or assembly of another node, such as another release's; null for the package's.</summary>
     public string? NodePath { get; init; }
 }

@@ -41,9 +41,8 @@ internal sealed class SqliteFile : IDisposable
         """;
 
     /// <summary>
-    /// The tables for a download of all rows of a scope, and <c>seen</c> for the newest session token. Files of earlier
-    /// releases lack them, so every open adds them if needed. Those releases ignore them, so they need no new
-    /// <see cref="Format"/>.
+    /// The tables for a download of all rows of a scope, and <c>seen</c> for the newest session token. A file of this
+    /// <see cref="Format"/> may lack them, so every open adds them if needed.
     /// </summary>
     private const string AddedTables = """
         CREATE TABLE IF NOT EXISTS seen(history TEXT NOT NULL, token TEXT NOT NULL, revision INTEGER NOT NULL);

@@ -30,7 +30,7 @@ public sealed class DoctorTests
             { "clock", "clock", "Warning", "the clocks of n1 and n3 are 4 s apart" },
             { "clock far", "clock", "Critical", "40 s apart" },
             { "version", "version", "Warning", "n3: 0.9.0, protocol 3" },
-            { "settings", "settings", "Warning", "--election-timeout differs: 600 ms at n1, n2; 900 ms at n3" },
+            { "settings", "settings", "Warning", "--election-timeout differs: 600ms at n1, n2; 900ms at n3" },
             { "disk low", "disk", "Critical", "low on space, so only writes that free space are accepted" },
             { "disk short", "disk", "Warning", "writes are rejected below" },
             { "no reserve", "disk", "Note", "--disk-reserve 0" },
@@ -174,7 +174,7 @@ public sealed class DoctorTests
     }
 
     [Fact]
-    public void Profile_is_suggested_to_nodes_that_could_have_it_with_exit_code_0()
+    public void Profile_is_suggested_to_nodes_without_it_with_exit_code_0()
     {
         var found = DoctorCommand.Examine([With("n1", "profile"), With("n2", "zone"), Patient("n3", "")]);
 
@@ -184,11 +184,7 @@ public sealed class DoctorTests
         static ExaminedNode With(string id, string option)
         {
             var node = Patient(id, "");
-            var report = node.Report! with
-            {
-                Settings = [new("unique-ids", "on", MustMatch: true)],
-                Options = new Dictionary<string, string> { [option] = "production" },
-            };
+            var report = node.Report! with { Options = new Dictionary<string, string> { [option] = "production" } };
             return node with { Report = report };
         }
     }
@@ -332,7 +328,7 @@ public sealed class DoctorTests
     }
 
     [Fact]
-    public async Task Older_node_is_examined_in_part_and_no_node_at_all_is_critical()
+    public async Task Node_without_a_report_is_examined_in_part_and_none_is_critical()
     {
         await using var node = await FakeNode.StartAsync();
         _ = node.On("GET", "/v1/cluster", 200, View("n1", node.Url, disk: false));
@@ -530,7 +526,9 @@ public sealed class DoctorTests
                 },
                 _ => null,
             },
-            ElectionTimeoutMs = ill == "settings" && third ? 900 : 600,
+            ElectionTimeoutMs = 600,
+            Settings = [new("election-timeout", ill == "settings" && third ? "900ms" : "600ms", MustMatch: true)],
+            Options = new Dictionary<string, string> { ["profile"] = "production" },
             HeartbeatIntervalMs = 100,
             MaxClockSkewMs = 30_000,
             KeepHistoryMs = ill == "for ever" ? null : 86_400_000,

@@ -14,7 +14,6 @@ public sealed class IndexCommandTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _node = await TestNode.LeaderAsync();
-        _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryCodec.Format;
         _builder = new IndexBuilder(_node.Services);
         _builder.Start();
         _prompt = new Prompt { Endpoints = _node.Self.Url.AbsoluteUri, Clock = TimeProvider.System };

@@ -28,7 +28,6 @@ public sealed class ProfileCommandTests
     public async Task Ensure_brings_back_no_dropped_column_or_index()
     {
         await using var node = await TestNode.LeaderAsync(static options => options with { ProtectColumns = true });
-        node.Consensus.StateVersion = 9;
         await node.DefineAsync();
         Assert.Equal(200, await EnsureAsync("s"));
 

@@ -10,6 +10,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raftctl-restart-");
     private readonly Dictionary<string, Scripted> _nodes = [];
     private string _leader = "n1";
+    private int _stateVersion = UpgradeState.Floor;
 
     public async ValueTask InitializeAsync()
     {
@@ -32,6 +33,12 @@ public sealed class RollingRestartTests : IAsyncLifetime
                     scripted.State == "partitioned"
                         ? (200, """{"node":"n3","peers":[{"id":"n1","linkFailure":"timed out"}]}""", [])
                         : (404, "", [])
+            );
+            _ = scripted.Node.On(
+                "GET",
+                "/v1/cluster/redundancy",
+                200,
+                """{"redundant":true,"degraded":false,"problems":[],"members":[]}"""
             );
             _ = scripted.Node.Respond("GET", "/v1/members", _ => (200, Members(), []));
             _ = scripted.Node.Respond(
@@ -277,6 +284,39 @@ public sealed class RollingRestartTests : IAsyncLifetime
         Assert.Empty(Happened());
     }
 
+    [Theory]
+    [InlineData("", "Run 'raftctl upgrade finish' first.")]
+    [InlineData("down", "Run 'raftctl upgrade finish' first.")]
+    [InlineData("old", "because of n3. Stop all nodes, and start them with this release. Or first upgrade to 0.8.0")]
+    public async Task Below_the_floor_it_starts_nothing_and_says_what_to_do(string state, string advice)
+    {
+        (_stateVersion, _nodes["n3"].State) = (UpgradeState.Floor - 1, state);
+        var prompt = Prompt();
+
+        Assert.Equal(ExitCodes.Usage, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes"));
+
+        Assert.Contains($"the cluster has state version {_stateVersion}, but", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains(advice, prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("use that release's raftctl", prompt.Error, StringComparison.Ordinal);
+        Assert.Empty(Happened());
+    }
+
+    [Fact]
+    public async Task No_node_is_stopped_while_none_reports_the_redundancy()
+    {
+        foreach (var scripted in _nodes.Values)
+        {
+            _ = scripted.Node.Problem("GET", "/v1/cluster/redundancy", 404, "no-such-resource", "not-applied");
+        }
+
+        var prompt = Prompt();
+
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes"));
+
+        Assert.Contains("no node has reported the redundancy", prompt.Error, StringComparison.Ordinal);
+        Assert.Empty(Happened());
+    }
+
     [Fact]
     public async Task A_stranger_in_skip_is_wrong_usage()
     {
@@ -329,6 +369,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
             )}}","leader":{{Leader()}},"term":3,
             "version":"1.0.0","pid":7,"started":"{{started}}","drained":{{(drained ? "true" : "false")}},
             {{(node.State == "rebuilding" ? "\"rebuilding\":\"its log was damaged\"," : "")}}
+            "stateVersion":{{_stateVersion}},"ownStateVersion":{{UpgradeState.Floor - (node.State == "old" ? 1 : 0)}},
             "diskHealth":"{{(node.State == "stalled" ? "stalled" : "ok")}}",
             "members":[{"id":"n3","lastContactMs":{{(_nodes["n3"].State == "silent" ? 12_000 : 1)}}}]}
             """;

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
 using RaftCluster.Cli;
-using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Cli;
 
@@ -244,41 +243,6 @@ public sealed class StatusTests
         Assert.Equal(ExitCodes.ReplicasDiffer, await prompt.RunAsync("status", "--endpoints", $"{one.Url},{two.Url}"));
         Assert.Contains("different state hashes", prompt.Error, StringComparison.Ordinal);
         Assert.Contains(" bb ", prompt.Out, StringComparison.Ordinal);
-    }
-
-    [Theory]
-    [InlineData(7, "held back by n2 (down); a request may still raise it to 8, which rules out a rollback")]
-    [InlineData(8, "held back by n2 (down)")]
-    public async Task Status_says_how_far_the_version_can_rise_without_a_member(int version, string expected)
-    {
-        await using var node = await FakeNode.StartAsync();
-        var gone = await FakeNode.StartAsync();
-        var members = $$"""[{"id":"n2","url":"{{gone.Url}}"}],"stateVersion":{{version}},"ownStateVersion":10""";
-        await gone.DisposeAsync();
-        _ = node.On("GET", "/v1/cluster", 200, View("n1", "leader", 50, 50, "aa", members));
-        var prompt = new Prompt { Endpoints = node.Url };
-
-        _ = await prompt.RunAsync("status");
-
-        Assert.Contains($"state version {version} of 10: {expected}", prompt.Lines);
-    }
-
-    [Fact]
-    public async Task Only_the_command_that_raises_the_state_version_warns()
-    {
-        await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = 7;
-        node.Consensus.Proposing = _ => node.Consensus.StateVersion = 8;
-
-        foreach (var table in (string[])["first", "second"])
-        {
-            var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri, Clock = TimeProvider.System };
-            Assert.Equal(
-                ExitCodes.Ok,
-                await prompt.RunAsync("table", "ensure", table, "-c", "a:string", "--timeout", "4m")
-            );
-            Assert.Equal(table == "first", prompt.Error.Contains("has risen to 8", StringComparison.Ordinal));
-        }
     }
 
     internal static string View(

@@ -12,7 +12,6 @@ public sealed class TablePromptTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _node = await TestNode.LeaderAsync();
-        _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryCodec.Format;
         _prompt = new Prompt { Endpoints = _node.Self.Url.AbsoluteUri, Clock = TimeProvider.System };
         await RunAsync("table create users -c name:string -c logins:number=0");
         await RunAsync("""row put users a/1 {"name":"Zoe"}""");

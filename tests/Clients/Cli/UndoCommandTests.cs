@@ -479,13 +479,12 @@ public sealed class UndoCommandTests
         Assert.Equal("a", await node.KeysAsync("where=s:eq:bad&where=n:eq:3"));
     }
 
-    [Theory, InlineData(9, false), InlineData(9, true), InlineData(8, false)]
-    public async Task Hidden_values_stay_or_their_loss_is_reported(int stateVersion, bool namesEnd)
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task Hidden_values_stay(bool namesEnd)
     {
         const string Shown = """,{"name":"o","type":"any","nullable":true}""";
         const string All = Shown + """,{"name":"h","type":"number"}""";
         await using var node = await IndexedTable.StartAsync(All);
-        node.Consensus.StateVersion = stateVersion;
         await node.IndexAsync("i", unique: true, "n");
         await node.FillAsync("k", 3, static at => $$"""{"n":{{at}},"o":{"a":null},"h":7}""");
         var (before, rows) = (node.Store.Applied.Revision, await RowsAsync(node));
@@ -498,9 +497,8 @@ public sealed class UndoCommandTests
         var prompt = await UndoAsync(node, before, ExitCodes.Ok, $"{option} --yes");
 
         await node.DefineAsync(All);
-        Assert.Equal(stateVersion == 9, rows == await RowsAsync(node));
-        Assert.Equal(stateVersion < 9, prompt.Out.Contains("replacing 3 rows erases", StringComparison.Ordinal));
-        Assert.Equal(stateVersion < 9, prompt.Error.Contains("replacing rows erases", StringComparison.Ordinal));
+        Assert.Equal(rows, await RowsAsync(node));
+        Assert.DoesNotContain("erases", prompt.Out + prompt.Error, StringComparison.Ordinal);
         Assert.Null((await node.GetAsync("/v1/tables/t/rows/k0000"))["Raft-Lease"]);
         Assert.Null((await node.GetAsync("/v1/tables/t/rows/k0001"))["Raft-Lease"]);
     }
@@ -510,7 +508,6 @@ public sealed class UndoCommandTests
     {
         const string Shown = """{"maxBytes":4000,"columns":[{"name":"s","type":"string","nullable":true}""";
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = 9;
         await node.WriteAsync("PUT", "/v1/tables/t", Shown + """,{"name":"h","type":"string","nullable":true}]}""");
         var text = new string('x', 2500);
         await node.RowAsync("a", $$"""{"s":"{{text}}"}""");
@@ -521,6 +518,7 @@ public sealed class UndoCommandTests
         var prompt = await UndoAsync(node, before, ExitCodes.Ok, "--overwrite --yes");
 
         Assert.Contains("replacing 1 row", prompt.Out, StringComparison.Ordinal);
+        Assert.Contains("replacing rows erases", prompt.Error, StringComparison.Ordinal);
         Assert.Equal("a", await node.KeysAsync("where=s:gt:x"));
     }
 
@@ -529,7 +527,6 @@ public sealed class UndoCommandTests
     {
         const string Hidden = """,{"name":"h","type":"number","nullable":true}""";
         await using var node = await IndexedTable.StartAsync(Hidden);
-        node.Consensus.StateVersion = 9;
         await node.RowAsync("a", $$"""{"n":1,"s":"{{new string('x', (1 << 20) - 50)}}"}""");
         var before = node.Store.Applied.Revision;
         await node.RowAsync("a", """{"h":7}""");

@@ -233,26 +233,6 @@ public sealed class GatherTests : IDisposable
     }
 
     [Fact]
-    public async Task Of_a_node_that_knows_no_batches_each_is_asked_alone_for_a_while()
-    {
-        using var client = Client(
-            _script
-                .Problem(404, "no-such-resource", "not-applied", retryable: false)
-                .Json(201, """{"revision":7,"version":1}""")
-                .Json(200, """{"revision":8,"version":2}""")
-        );
-
-        Assert.Equal(new PutResult.Written(7, 1, Created: true), await PutAsync(client, 1));
-        Assert.Equal(new PutResult.Written(8, 2, Created: false), await PutAsync(client, 1));
-        Assert.Equal(["/v1/batch", "/v1/kv/k1", "/v1/kv/k1"], _script.Requests.Select(asked => asked.Target));
-
-        _time.Advance(TimeSpan.FromSeconds(31));
-        _script.Then(async request => Done(await ItemsAsync(request)));
-        Assert.IsType<PutResult.Written>(await PutAsync(client, 1));
-        Assert.Equal("/v1/batch", _script.Requests[^1].Target);
-    }
-
-    [Fact]
     public async Task Put_that_its_caller_cancels_while_it_waits_is_not_sent()
     {
         using var client = Client(

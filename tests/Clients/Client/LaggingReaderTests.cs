@@ -15,7 +15,6 @@ public sealed class LaggingReaderTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         (_leader, _follower) = await TestNode.PairAsync();
-        _leader.Consensus.EntryFormat = EntryFormats.OfTimelines;
         await _leader.PutAsync("k", "old");
 
         // A node that has never caught up is not ready, and gets no reads.

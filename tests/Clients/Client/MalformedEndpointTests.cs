@@ -7,7 +7,7 @@ using RaftCluster.Tests.Cli;
 
 namespace RaftCluster.Tests.Client;
 
-/// <summary>The client and raftctl of 0.7.0 accepted an IPv6 host with a prefix length, and ignored the length.</summary>
+/// <summary>The client and raftctl accept an IPv6 host with a prefix length, and ignore the length.</summary>
 public sealed class MalformedEndpointTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -26,7 +26,6 @@ public abstract partial class AccountTests : NodeTests
 
     private protected async Task StoreAsync(string json, TableDefinition? definition = null)
     {
-        FinishUpgrade();
         await Client.Tables.DefineAsync("t", definition ?? new TableDefinition(), cancellation: Cancellation);
         await Accounts.Rows.PutAsync("1", Encoding.UTF8.GetBytes(json.Replace('\'', '"')), cancellation: Cancellation);
     }

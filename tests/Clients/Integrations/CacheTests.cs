@@ -147,7 +147,6 @@ public sealed class CacheTests : NodeTests
     public async Task Set_whose_response_is_lost_is_decided(bool isOvertaken, byte expected)
     {
         await Cache.SetAsync("k", [1], _forEver, Cancellation);
-        FinishUpgrade();
         var puts = 0;
         using var plain = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         using var handler = new Interceptor(async request =>

@@ -32,7 +32,6 @@ public sealed class ClientInServiceTests : NodeTests
     [Fact]
     public async Task Addition_sets_the_expiry_only_of_a_new_counter()
     {
-        FinishUpgrade();
         await Client.AddAsync("a", 1, new() { TimeToLive = Hour }, Cancellation);
         await Client.AddAsync("a", 1, new() { TimeToLive = 9 * Hour }, Cancellation);
         await Client.Transaction().Then(RowAddress.Kv("b").Add(2, Hour)).CommitAsync(null, Cancellation);

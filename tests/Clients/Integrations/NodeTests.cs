@@ -31,9 +31,6 @@ public abstract class NodeTests : IAsyncLifetime
         await _node.DisposeAsync();
     }
 
-    /// <summary>Has the cluster be at the newest state version, as a new one is.</summary>
-    protected void FinishUpgrade() => _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryCodec.Format;
-
     /// <summary>Builds indexes until the result is disposed.</summary>
     protected IAsyncDisposable BuildIndexes()
     {

@@ -12,8 +12,6 @@ public sealed class PlainTypeTests : AccountTests
     [Fact]
     public async Task First_example_of_the_manual_puts_patches_and_updates()
     {
-        FinishUpgrade();
-
         Assert.Equal(new Product("Tea", 5, 6), await TableExamples.FirstAsync(Url));
     }
 

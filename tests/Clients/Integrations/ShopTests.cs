@@ -12,7 +12,6 @@ public sealed class ShopTests : NodeTests
     [Fact]
     public async Task Second_customer_with_an_email_is_rejected_with_its_order()
     {
-        FinishUpgrade();
         await using var builder = BuildIndexes();
         await TableExamples.StartAsync(Client);
         var (customers, orders) = await TableExamples.StartAsync(Client);
@@ -29,7 +28,6 @@ public sealed class ShopTests : NodeTests
     [Fact]
     public async Task Order_is_paid_once_and_loses_its_reminder()
     {
-        FinishUpgrade();
         await using var builder = BuildIndexes();
         var (_, orders) = await TableExamples.StartAsync(Client);
         await TableExamples.SignUpAsync(Client, "ada", "a@example.com", _noon);
@@ -43,7 +41,6 @@ public sealed class ShopTests : NodeTests
     [Fact]
     public async Task Orders_come_by_time_in_pages_whatever_their_offsets()
     {
-        FinishUpgrade();
         await using var builder = BuildIndexes();
         var (_, orders) = await TableExamples.StartAsync(Client);
         var transaction = Client.Transaction();
@@ -76,7 +73,6 @@ public sealed class ShopTests : NodeTests
     [Fact]
     public async Task Column_of_times_is_added_kept_by_an_older_build_and_dropped()
     {
-        FinishUpgrade();
         var older = new TableDefinition
         {
             Columns = [new("n", ColumnType.Number), new Column("at", ColumnType.Text).OrNull()],

@@ -135,7 +135,6 @@ public sealed partial class TypedPatchTests : NodeTests
     [Fact]
     public async Task Table_without_a_leader_takes_a_patch_with_a_nested_null()
     {
-        FinishUpgrade();
         var definition = new TableDefinition
         {
             Leaderless = new(),

@@ -51,7 +51,6 @@ public sealed class OwnWriteTests : DeviceTests
     [Fact]
     public async Task Device_forgotten_after_a_lost_first_response_adds_once()
     {
-        Cluster.Node.Consensus.StateVersion = EntryFormats.OfDeviceQuotas;
         await PutAsync("a", "tea");
         var ada = await DeviceAsync();
         await ada.SyncAsync();

@@ -37,7 +37,6 @@ public sealed class ReplicaTokenTests : DeviceTests
     [Fact]
     public async Task Outcomes_count_against_their_token_until_devices_are_forgotten()
     {
-        Cluster.Node.Consensus.StateVersion = EntryFormats.OfDeviceQuotas;
         var (ada, bob) = (await TokenAsync("ada"), await TokenAsync("bob"));
         var stored = 0;
         while ((await UploadAsync(ada, $"d{stored}", 1, refusals: 1000)).Status != 507)
@@ -64,18 +63,6 @@ public sealed class ReplicaTokenTests : DeviceTests
         Assert.False(await admin.Client.Devices.ForgetAsync(devices[0].Key));
         var left = await Cluster.SendAsync("GET", "/v1/tables/$devices/rows?count=true", "", Admin);
         Assert.Equal(0, left.Json.GetProperty("count").GetInt32());
-    }
-
-    [Fact]
-    public async Task Upload_below_state_version_6_keeps_the_old_row()
-    {
-        Cluster.Node.Consensus.StateVersion = EntryFormats.OfUploads;
-
-        await UploadAsync(await TokenAsync("ada"), "d", 1, refusals: 0);
-
-        var rows = await Cluster.SendAsync("GET", "/v1/tables/$devices/rows", "", Admin);
-        var row = Assert.Single(rows.Json.GetProperty("items").EnumerateArray());
-        Assert.Equal(["number", "hash", "refused"], row.GetProperty("value").EnumerateObject().Select(one => one.Name));
     }
 
     private Task<Answer> UploadAsync(string? token, string device, int number, int refusals)

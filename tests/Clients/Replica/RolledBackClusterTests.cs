@@ -10,7 +10,6 @@ public sealed class RolledBackClusterTests : DeviceTests
     [InlineData(5)]
     public async Task Devices_get_the_new_rows_and_report_their_lost_writes(int laterWrites)
     {
-        Cluster.Node.Consensus.EntryFormat = EntryFormats.OfTimelines;
         var (ada, bob) = (await DeviceAsync(), await DeviceAsync());
         await ada.Tasks.InsertAsync("kept", new Job("Tea"));
         await ada.SyncAsync();

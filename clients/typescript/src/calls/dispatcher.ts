@@ -42,7 +42,7 @@ export interface ClientOptions {
   silenceTimeout?: number
   /**
    * Whether to send copies of a late write if the only URL is a load balancer. Only one cluster can apply them.
-   * The first write may cost an extra request, and so does each write to a node before release 0.7.0.
+   * The first write may cost an extra request.
    */
   hedgeWrites?: boolean
   /** Replaces the global `fetch`. */
@@ -275,7 +275,7 @@ export class Dispatcher {
 
   /**
    * Binds a write and its copies to one cluster, because a balancer may lead to several, which don't share idempotency
-   * keys. Other clusters reject `Raft-Hedge`, and so do nodes before 0.7.0. The write is then sent without copies.
+   * keys. Other clusters reject `Raft-Hedge`. The write is then sent without copies.
    */
   async #hedgeWrite(call: Call, node: string, headers: Headers, limit: number, hedging: Hedging): Promise<Attempt> {
     const [endsAt, interval] = [now() + limit, this.#silenceTimeout / 2]
@@ -327,9 +327,8 @@ export class Dispatcher {
   }
 
   #observe(call: Call, node: string, reply: Reply, sent: string | undefined): void {
-    // A node of 0.4.0 has `no-store` in some responses of its own accord, but shows another origin no `Date`.
-    const repeats = reply.headers.has('Date') && reply.headers.get('Cache-Control')?.includes('no-store')
-    if (repeats) this.#repeatNoStore.add(node)
+    // A proxy may remove the request's header, and the browser would then store the rows.
+    if (reply.headers.get('Cache-Control')?.includes('no-store')) this.#repeatNoStore.add(node)
     else this.#repeatNoStore.delete(node)
 
     if (reply.headers.has('Raft-Slow')) {

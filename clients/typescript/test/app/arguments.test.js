@@ -322,7 +322,7 @@ test('options may be inherited, null, or the false of a condition', async () => 
   assert.deepEqual(sent.map(({ target }) => new URL(target).search), ['?ttl=100ms', '', '?limit=500'])
 })
 
-test('a header that is null is sent, as in earlier releases', async () => {
+test('a header that is null is sent', async () => {
   const { client, sent } = open()
   await client.request('DELETE', '/v1/kv/k', { headers: { 'If-Match': null } })
   assert.equal(new Map(sent[0].headers).get('if-match'), 'null')

@@ -170,7 +170,7 @@ for (const [name, options, request, warnings] of [
   })
 }
 
-test('addColumn sends erase only on request, because older nodes reject it', async () => {
+test('addColumn sends erase only on request', async () => {
   const sent = []
   const node = async target => sent.push(new URL(target).searchParams.get('erase')) && Response.json({})
   const table = clientOf(node).table('t')

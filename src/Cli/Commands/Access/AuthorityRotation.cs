@@ -154,8 +154,7 @@ internal sealed class AuthorityRotation(Rotation rotation, string folder)
     private string? FindObstacle(string node, CertificateInfo? certificate, List<string> known, string old) =>
         certificate switch
         {
-            not { Names: not null, TrustedAuthorities: not null } =>
-                $"{node} has no certificate, or runs a release before 0.5.0",
+            not { Names: not null, TrustedAuthorities: not null } => $"{node} has no certificate",
             _ when certificate.TrustedAuthorities.Except(known).Any() =>
                 $"{node} trusts a CA that is not in {AuthorityFile}; the rotation would remove that CA from the node",
 

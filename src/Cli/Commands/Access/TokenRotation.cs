@@ -126,10 +126,7 @@ internal sealed class TokenRotation(Rotation rotation, string file)
         {
             if (reports[member.Id].AdminTokenCount is not { } unknownTokens)
             {
-                await rotation.Context.Terminal.Error.WriteLineAsync(
-                    $"raftctl: {member.Id} runs a release before 0.5.0; it loses any token that {file} lacks."
-                );
-                continue;
+                return Rotation.Refusal($"{member.Id} runs without --admin-token-file: restart it with that option");
             }
 
             foreach (var token in TokenLines.Of(text).Select(line => line.Text).Distinct())

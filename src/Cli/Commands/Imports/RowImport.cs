@@ -61,15 +61,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
                 )
             )
         {
-            try
-            {
-                return await SendAsync(key, row, options with { IsImport = true }, isStopped);
-            }
-            catch (RaftClusterException older) when (older.Problem is { Code: "malformed", Field: "import" })
-            {
-                // The node is too old to know the import flag, so report the original rejection.
-                throw rejected;
-            }
+            return await SendAsync(key, row, options with { IsImport = true }, isStopped);
         }
     }
 

@@ -47,32 +47,31 @@ internal sealed class Watchdog(Terminal terminal, TimeSpan grace, TimeSpan grace
     /// <summary>Stops the command, unless its raftctl disarms this run in time.</summary>
     /// <param name="words">
     /// The arguments after <see cref="Word"/>: an orphan's grace period in ms, the marker, the command's process id,
-    /// the deadline, and the grace period after it. A running raftctl of an earlier release omits the last two.
+    /// the deadline, and the grace period after it.
     /// </param>
     /// <param name="time">The clock.</param>
     internal static async Task<int> StopAsync(string[] words, TimeProvider time)
     {
         if (
-            words is not [var graceText, var mark, var commandText, .. var rest]
+            words is not [var graceText, var mark, var commandText, var deadlineText, var lateGraceText]
             || ParseTime(graceText) is not { } grace
             || !int.TryParse(commandText, CultureInfo.InvariantCulture, out var command)
+            || ParseTime(deadlineText) is not { } deadline
+            || ParseTime(lateGraceText) is not { } graceAfterDeadline
         )
         {
             return ExitCodes.Usage;
         }
 
-        if (Array.ConvertAll(rest, ParseTime) is [{ } deadline, { } graceAfterDeadline])
+        await using var pipe = Console.OpenStandardInput();
+        if (!HasInputBefore(deadline))
         {
-            await using var pipe = Console.OpenStandardInput();
-            if (!HasInputBefore(deadline))
-            {
-                grace = graceAfterDeadline;
-                _ = Descriptors.TryWrite(Descriptors.Output, "fired\n"u8);
-            }
-            else if (pipe.ReadByte() >= 0)
-            {
-                return ExitCodes.Ok;
-            }
+            grace = graceAfterDeadline;
+            _ = Descriptors.TryWrite(Descriptors.Output, "fired\n"u8);
+        }
+        else if (pipe.ReadByte() >= 0)
+        {
+            return ExitCodes.Ok;
         }
 
         await new HeldProcesses(command, mark).StopAsync(grace, time);

@@ -70,8 +70,7 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
     internal async Task<ClusterSnapshot> WithRedundancyAsync(CommandContext context, RaftClusterClient client)
     {
         var info = await RedundancyQuery.AskAsync(context, client, Members.Select(member => member.Node.View));
-        IEnumerable<RedundancyIssue?> problems =
-            info?.Problems ?? await RedundancyQuery.ReadPlacementsAsync(context, client, Members[0].Leader);
+        IEnumerable<RedundancyIssue?> problems = info?.Problems ?? [];
         return this with
         {
             Objections = id =>
@@ -104,7 +103,7 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
             ?.Detail;
 
     /// <summary>Why the other members can't do without a node, by direct examination; null if they can.</summary>
-    internal string? WhyNotSpared(string id)
+    private string? WhyNotSpared(string id)
     {
         var left = Voters - (Find(id) is { IsVoter: true } ? 1 : 0);
         var needed = (Voters / 2) + 1;

@@ -36,6 +36,16 @@ internal sealed class RollingRestart(
     internal async Task<int> RunAsync(bool isConfirmed)
     {
         var snapshot = await ClusterSnapshot.TakeAsync(context, client);
+        if (UpgradeState.Of(snapshot.Members.Select(member => member.Node.View)) is { IsBelowFloor: true } state)
+        {
+            return context.Fail(
+                ExitCodes.Usage,
+                "state-version",
+                $"{state.Summary}; no node was restarted",
+                $"{state.Advice} To restart the nodes on the release that they run, use that release's raftctl."
+            );
+        }
+
         if (skip.Except(snapshot.Replicas).FirstOrDefault(id => snapshot.Find(id) is null) is { } unknownId)
         {
             return context.Fail(ExitCodes.Usage, "usage", $"--skip {unknownId}: there is no member {unknownId}");
@@ -103,12 +113,6 @@ internal sealed class RollingRestart(
     private async Task RestartAsync(string id)
     {
         var before = await CheckAsync(id, snapshot => snapshot.WhyNotRestartable(id));
-        if (before.Members.Any(member => member.Status!.DiskHealth is null))
-        {
-            // A node of an earlier release does not watch its disk, and another caller's probe may just be hanging.
-            await context.DelayAsync(NodeView.ProbeVerdictDelay);
-        }
-
         await DrainAsync(id);
         try
         {

@@ -12,11 +12,8 @@ internal static class FailoverPlan
 {
     public const string Standby = "standby";
 
-    private const int FormatOfStandbys = 5;
     private const int MaxNames = 10;
     private const int MaxConflicts = 1000;
-
-    public static bool CanBeStandby(SiteInfo site) => site.Format >= FormatOfStandbys;
 
     public static string LagOf(SiteInfo site) =>
         site.Copying is { } table
@@ -31,16 +28,6 @@ internal static class FailoverPlan
             : $"the failover of {one.Site} to {one.To} is in the phase {one.Phase}"
                 + (one.Waits is null ? "" : $": {one.Waits}");
 
-    public static IEnumerable<(string Table, string Prefix)> HomesOf(
-        string site,
-        IEnumerable<TableDefinition> tables
-    ) =>
-        from table in tables
-        where table.Home is not null
-        from home in table.Home!
-        where home.Value == site
-        select (table.Name!, home.Key);
-
     /// <summary>The plan, given the tables that both sites share.</summary>
     public static IEnumerable<string> OfFailover(
         string self,
@@ -50,8 +37,12 @@ internal static class FailoverPlan
     )
     {
         var name = site.Name;
-        var homes = HomesOf(name, tables)
-            .Select(static home => home.Prefix == "" ? home.Table : $"{home.Table}/{home.Prefix}");
+        var homes =
+            from table in tables
+            where table.Home is not null
+            from home in table.Home!
+            where home.Value == name
+            select home.Key == "" ? table.Name! : $"{table.Name}/{home.Key}";
         var owned = tables.Where(table => table.Sites![0] == name).Select(static table => table.Name!);
         yield return $"{self} takes over from {name}{(isForced ? " by force" : "")}; {LagOf(site)}";
         yield return $"  homes: {Some(homes)}";
@@ -61,12 +52,6 @@ internal static class FailoverPlan
             yield return $"  Writes and events that {name} has not sent are missing until it returns.";
             yield return $"  While {name} is partitioned, it does not know of the failover, so both sites may grant "
                 + "the same key: keep clients away from it.";
-        }
-
-        if (!CanBeStandby(site))
-        {
-            yield return $"  {name} can't be a standby below state version 8, or before its first response. It stops "
-                + "being the home site of any rows, but still writes other tables: keep clients away from it.";
         }
     }
 

@@ -95,7 +95,7 @@ internal sealed class SharingNotices(CommandContext context, RaftClusterClient c
         }
         catch (RaftClusterException)
         {
-            // An earlier release, or a token with fewer rights, lacks some of these lists.
+            // A token with fewer rights may not read some of these lists.
         }
     }
 }

@@ -78,10 +78,9 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
 
         if (!context.Json)
         {
-            var verdict = result.HandsOver
-                ? $"{self} can take over from {name}"
-                : $"{self} can serve the rows of {name}, without its fences, revocations, expiry events and retries";
-            await terminal.Out.WriteLineAsync($"{verdict}; {FailoverPlan.LagOf(site with { Copying = null })}");
+            await terminal.Out.WriteLineAsync(
+                $"{self} can take over from {name}; {FailoverPlan.LagOf(site with { Copying = null })}"
+            );
         }
 
         return ExitCodes.Ok;

@@ -99,6 +99,13 @@ internal sealed class SiteChecker(Terminal terminal, GlobalOptions globals)
         }
 
         var here = await SiteContents.ReadAsync(self, client, context.Cancellation);
+        if (Array.Find([here, there], one => one.StateVersion < UpgradeState.Floor) is { } below)
+        {
+            var message = $"{below.Name} has state version {below.StateVersion}, but needs {UpgradeState.Floor}";
+            var hint = "Finish its upgrade, or use the raftctl of the release that it runs.";
+            return new(new Failure(ExitCodes.Rejected, "state-version", message, hint));
+        }
+
         here = await here.WithRevocationsAsync(there, context.Cancellation);
         there = await there.WithRevocationsAsync(here, context.Cancellation);
         var (from, to) = target == self ? (there, here) : (here, there);
@@ -114,7 +121,7 @@ internal sealed class SiteChecker(Terminal terminal, GlobalOptions globals)
             }
         }
 
-        return new(Failure: null) { Open = open, HandsOver = here.HandsOver && there.HandsOver };
+        return new(Failure: null) { Open = open };
     }
 
     /// <summary>
@@ -180,8 +187,5 @@ internal sealed class SiteChecker(Terminal terminal, GlobalOptions globals)
     {
         /// <summary>The gaps that are left.</summary>
         internal List<SiteGap> Open { get; init; } = [];
-
-        /// <summary>Whether a failover also moves fences, revocations, expiry events and retries.</summary>
-        internal bool HandsOver { get; init; }
     }
 }

@@ -89,18 +89,11 @@ internal static class SiteCompareCommand
             _ when skipped.Count > 0 => "not all tables were compared",
             _ => "the rows are the same",
         };
-        // IsMutual is false if the other site's version is too old to compare, so only this site has a result.
-        var line = found.IsMutual
-            ? string.Create(
-                CultureInfo.InvariantCulture,
-                $"{name}: {result}; compared {Math.Max(here.Rows, there.Rows)}, repaired {here.Repaired} here and "
-                    + $"{there.Repaired} there"
-            )
-            : string.Create(
-                CultureInfo.InvariantCulture,
-                $"{name}: compared {here.Rows}, repaired {here.Repaired} here, {here.Left} still differ; its version "
-                    + $"does not check for rows that it lacks"
-            );
+        var line = string.Create(
+            CultureInfo.InvariantCulture,
+            $"{name}: {result}; compared {Math.Max(here.Rows, there.Rows)}, repaired {here.Repaired} here and "
+                + $"{there.Repaired} there"
+        );
         return string.Join('\n', [line, .. skipped.Select(table => $"{name}: not compared: {table}")]);
     }
 
@@ -166,11 +159,9 @@ internal static class SiteCompareCommand
         }
     }
 
-    /// <summary>
-    /// Whether both sites have finished a round, or only this site if the other's version is too old to take part.
-    /// </summary>
+    /// <summary>Whether both sites have finished a round.</summary>
     private static bool HasFinished(SiteComparison comparison, long round) =>
-        comparison.Here?.Round >= round && (!comparison.IsMutual || comparison.There?.Round >= round);
+        comparison.Here?.Round >= round && comparison.There?.Round >= round;
 
     /// <summary>Why a comparison makes no progress; null if it does.</summary>
     private static string? StallOf(SiteInfo link, SiteComparison comparison, long round)
@@ -182,7 +173,6 @@ internal static class SiteCompareCommand
 
         // While this site still catches up or copies a table, it may just not have seen the other site's start yet.
         var isUpToDate = link is { Behind: 0, Copying: null };
-        var isNotStartedThere = comparison.IsMutual && comparison.RoundThere < round;
-        return isUpToDate && isNotStartedThere ? WhyNotBegun(link.Backlog) : null;
+        return isUpToDate && comparison.RoundThere < round ? WhyNotBegun(link.Backlog) : null;
     }
 }

@@ -20,8 +20,6 @@ internal sealed record SiteContents(
     /// <summary>The other site is far away, so requests for each table or token overlap.</summary>
     private const int Concurrency = 16;
 
-    private const int FormatOfHandovers = 6;
-
     // Each row with a TTL has a lease too, so reading all could delay a failover by minutes.
     private const int MaxListedLeases = 10_000;
     private const int MaxReadLeases = 256;
@@ -29,12 +27,9 @@ internal sealed record SiteContents(
     /// <summary>A node lists at most this many rows of a lease.</summary>
     private const int MaxLeaseRows = 1000;
 
-    /// <summary>
-    /// Whether it has state version 9: it moves guards and expiry events, and records its revocations.
-    /// </summary>
-    public bool HandsOver { get; private init; }
+    public int? StateVersion { get; private init; }
 
-    /// <summary>The <see cref="AccessText"/> of each role of etcd's API; empty at an earlier release.</summary>
+    /// <summary>The <see cref="AccessText"/> of each role of etcd's API.</summary>
     public Dictionary<string, string> Roles { get; private init; } = [];
 
     public IReadOnlyList<ListedLock> GuardingLocks { get; private init; } = [];
@@ -62,7 +57,7 @@ internal sealed record SiteContents(
             .Select(static token => (Name: $"token/{token.Name}", Secret: SecretOf(token.Exported!)))
             .Concat(other.Issuers.Select(static issuer => (Name: $"issuer/{issuer.Name}", Secret: (string?)null)));
         var found = await ForEachAsync(
-            HandsOver ? lacking : [],
+            lacking,
             one => Client.Tokens.IsRevokedAsync(one.Secret is null ? one.Name : $"{one.Name}/{one.Secret}", stop)
         );
         return this with { Revoked = [.. found.Where(static one => one.Result).Select(static one => one.Item.Name)] };
@@ -73,13 +68,13 @@ internal sealed record SiteContents(
         var tables = await client.Tables.ListAsync(new ReadOptions { Consistency = Consistency.Linearizable }, stop);
         var indexes = await ForEachAsync(
             tables.Where(static table => table is { Leaderless: null, Columns: not null }),
-            table => OrNoneAsync(client.Table(table.Name!).Indexes.ListAsync(cancellation: stop))
+            table => ListIndexesAsync(client.Table(table.Name!), stop)
         );
         var tokens = (await client.Tokens.ListAsync(stop)).Where(static token =>
             token.Role is not (TokenRole.Site or TokenRole.Replica)
         );
-        var roles = await OrNoneAsync(ListAsync("$roles", limit: null));
-        var listed = await OrNoneAsync(ListAsync("$leases", MaxListedLeases));
+        var roles = await ListAsync("$roles", limit: null);
+        var listed = await ListAsync("$leases", MaxListedLeases);
         var leases = await ForEachAsync(
             listed.Where(static row => (bool?)JsonNode.Parse(row.Value.Span)!["implicit"] != true).Take(MaxReadLeases),
             row => client.Leases.GetAsync(long.Parse(row.Key, CultureInfo.InvariantCulture), stop)
@@ -91,17 +86,20 @@ internal sealed record SiteContents(
             indexes
                 .SelectMany(static one => one.Result, static (one, index) => (one.Item.Name, index))
                 .ToLookup(static one => one.Name!, static one => one.index),
-            await OrNoneAsync(client.Subscriptions.ListAsync(stop)),
-            await OrNoneAsync(client.Issuers.ListAsync(stop)),
+            await client.Subscriptions.ListAsync(stop),
+            await client.Issuers.ListAsync(stop),
             await ForEachAsync(tokens, token => client.Tokens.ExportAsync(token.Name, stop))
         )
         {
-            HandsOver = (await client.Sites.ListAsync(stop)).Format >= FormatOfHandovers,
+            StateVersion = (await client.GetStatusAsync(stop)).StateVersion,
             Roles = roles.ToDictionary(
                 static row => row.Key,
                 static row => AccessText.Of(JsonElement.Parse(row.Value.Span))
             ),
-            GuardingLocks = await OrNoneAsync(ListGuardingLocksAsync()),
+            GuardingLocks = await client
+                .Locks.ListAsync(cancellation: stop)
+                .Where(static one => one.Guard is { Count: > 0 })
+                .ToListAsync(stop),
             Leases = [.. leases.Select(static one => one.Result).OfType<LeaseStatus>()],
             HasMoreLeases =
                 listed.Count == MaxListedLeases
@@ -116,24 +114,15 @@ internal sealed record SiteContents(
                     .ListAsync(new RangeQuery { PageSize = 1000, Limit = limit }, cancellation: stop)
                     .ToListAsync(stop),
             ];
-
-        async Task<IReadOnlyList<ListedLock>> ListGuardingLocksAsync() =>
-            [
-                .. await client
-                    .Locks.ListAsync(cancellation: stop)
-                    .Where(static one => one.Guard is { Count: > 0 })
-                    .ToListAsync(stop),
-            ];
     }
 
-    /// <summary>An earlier release lacks some lists, and a table may just have been dropped.</summary>
-    private static async Task<IReadOnlyList<T>> OrNoneAsync<T>(Task<IReadOnlyList<T>> listing)
+    private static async Task<IReadOnlyList<IndexInfo>> ListIndexesAsync(TableClient table, CancellationToken stop)
     {
         try
         {
-            return await listing;
+            return await table.Indexes.ListAsync(cancellation: stop);
         }
-        catch (RaftClusterException absent) when (absent.Code is "no-such-resource" or "table-absent")
+        catch (RaftClusterException dropped) when (dropped.Code is "table-absent")
         {
             return [];
         }

@@ -84,9 +84,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
             await SayAsync(
                 context,
                 $"  This replaces the failover to {earlier}, which remains the home of the rows that it took "
-                    + "over until the failback.",
-                $"  Below state version 10, {site} then again owns and writes the tables that {self} does not have, "
-                    + "except for those rows."
+                    + "over until the failback."
             );
         }
 
@@ -111,21 +109,6 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         }
 
         await client.Sites.FailOverAsync(site, isForced, context.Cancellation);
-        if (!isForced && !FailoverPlan.CanBeStandby(link))
-        {
-            if (await WatchAsync(context, client, site, static phase => phase != "preparing") is { } unprepared)
-            {
-                return unprepared;
-            }
-
-            // An old site hands nothing over by itself.
-            using var other = _checker.Connect(context, link);
-            foreach (var (table, prefix) in FailoverPlan.HomesOf(site, await SharedWithAsync(context, other, self)))
-            {
-                await other.Sites.MoveHomeAsync(table, prefix, self, force: false, context.Cancellation);
-            }
-        }
-
         return await WatchAsync(context, client, site, static phase => phase == FailoverPlan.Standby)
             ?? await EndAsync(
                 context,

@@ -63,7 +63,6 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             .. source.Subscriptions.Select(OfDeadLetters),
             .. OfLocks(),
             .. OfLeases(),
-            OfVersions(),
         ];
         return [.. found.OfType<SiteGap>()];
     }
@@ -132,16 +131,6 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         };
     }
 
-    private SiteGap? OfVersions() =>
-        source.HandsOver && target.HandsOver
-            ? null
-            : new(
-                SiteGap.Note,
-                "state-version",
-                "fences, revocations, expiry events and retries are not protected until both sites have state "
-                    + "version 9: run 'raftctl upgrade finish'"
-            );
-
     /// <summary>A failover moves the guards on shared tables, up to a limit. All others stay behind.</summary>
     private List<SiteGap> OfLocks()
     {
@@ -150,18 +139,16 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
             one.Guard.Where(guard => IsShared(guard.Table)).Select(guard => one.Name + guard.Prefix)
         );
         var guardsThatFit = GuardLimit.Fit(all, static text => text).Count;
-        var movesGuards = source.HandsOver && target.HandsOver;
         var guardsThere = target.GuardingLocks.ToDictionary(static one => one.Name, static one => one.Guard);
         foreach (var one in source.GuardingLocks)
         {
             var shared = one.Guard.Where(guard => IsShared(guard.Table)).ToList();
             guardsSoFar += shared.Count;
-            if (shared.Count > 0 && (!movesGuards || guardsSoFar > guardsThatFit))
+            if (shared.Count > 0 && guardsSoFar > guardsThatFit)
             {
-                var why = movesGuards
-                    ? $"a failover moves only {GuardLimit.MaxCount} lock guards, or {GuardLimit.MaxBytes >> 10} KiB: "
-                        + "drop unused ones"
-                    : "the lock's guards move in a failover only if both sites have state version 9";
+                var why =
+                    $"a failover moves only {GuardLimit.MaxCount} lock guards, or {GuardLimit.MaxBytes >> 10} KiB: "
+                    + "drop unused ones";
                 gaps.Add(new(SiteGap.Missing, $"lock/{one.Name}", why) { ConcernsSharedRows = true });
             }
             else if (one.Guard.Except(shared).Except(guardsThere.GetValueOrDefault(one.Name, [])).Any())
@@ -233,7 +220,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
                     State = SiteGap.Differs,
                     Detail = $"it is paused or lost at {target.Name}",
                 },
-                // Not a difference, because a site of 0.7.0 never reports it.
+                // Only a note, because a difference would stop a failover.
                 _ when AdmitsMoreWorkers(there, subscription) => new(
                     SiteGap.Note,
                     gap.Name,

@@ -7,8 +7,6 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal sealed class HiddenColumnValues(UndoSource live, UndoReport report, bool mayExist, bool canSet)
 {
-    private const int StateVersionOfSetSteps = 9;
-
     internal static async Task<HiddenColumnValues> OpenAsync(UndoSource live, UndoReport report, CancellationToken stop)
     {
         // Most leaderless tables accept no patch, and only a put removes the expiry of a shared row.
@@ -20,7 +18,7 @@ internal sealed class HiddenColumnValues(UndoSource live, UndoReport report, boo
         var mayExist = await WasRedefinedAsync(live, stop);
 
         // Hidden values count towards a quota, so the restored values may not fit beside them.
-        var canSet = mayExist && live.Definition.MaxBytes is null && await HasSetStepsAsync(live.Cluster, stop);
+        var canSet = mayExist && live.Definition.MaxBytes is null;
         return new(live, report, mayExist, canSet);
     }
 
@@ -64,19 +62,6 @@ internal sealed class HiddenColumnValues(UndoSource live, UndoReport report, boo
         catch (RaftClusterException unknown) when (unknown.Code is "compacted" or "forbidden")
         {
             return true;
-        }
-    }
-
-    // Just sending such steps would raise the state version, which rules out a downgrade.
-    private static async Task<bool> HasSetStepsAsync(RaftClusterClient cluster, CancellationToken stop)
-    {
-        try
-        {
-            return (await cluster.GetStatusAsync(stop)).StateVersion >= StateVersionOfSetSteps;
-        }
-        catch (RaftClusterException denied) when (denied.Code is "forbidden")
-        {
-            return false;
         }
     }
 }

@@ -227,7 +227,7 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
         }
         catch (RaftClusterException)
         {
-            // An undo needs no right to list subscriptions, and nodes of earlier releases have none.
+            // An undo needs no right to list subscriptions.
         }
     }
 

@@ -31,22 +31,14 @@ internal sealed record UndoSource(RaftClusterClient Cluster, long? Revision, Imp
                 ? await cluster.Tables.GetAtAsync(plan.Table!, at, cancellation)
                 : await cluster.Tables.GetAsync(plan.Table!, cancellation: cancellation),
         };
-        try
-        {
-            return source.Definition is { Columns: not null, Leaderless: null }
-                ? source with
-                {
-                    Indexes = await cluster
-                        .Table(plan.Table!)
-                        .Indexes.ListAsync(new() { Revision = revision }, cancellation),
-                }
-                : source;
-        }
-        catch (RaftClusterException older) when (older.Problem?.Status is 404)
-        {
-            // Nodes of earlier releases have no indexes.
-            return source;
-        }
+        return source.Definition is { Columns: not null, Leaderless: null }
+            ? source with
+            {
+                Indexes = await cluster
+                    .Table(plan.Table!)
+                    .Indexes.ListAsync(new() { Revision = revision }, cancellation),
+            }
+            : source;
     }
 
     /// <summary>The revision of this moment. For an existing table, it needs only the right to read the rows.</summary>

@@ -206,12 +206,12 @@ internal sealed class EtcdTransfer(
 
     /// <summary>
     /// Whether the target's row is what the import would write. A row whose lease is not mirrored in the target is
-    /// written without one (0). Versions count only if the target's release can set them.
+    /// written without one (0).
     /// </summary>
     private bool IsEqual(KeyValue inSource, KeyValue inTarget) =>
         inSource.Value == inTarget.Value
         && (leases.Has(inSource.Lease) ? inSource.Lease : 0) == inTarget.Lease
-        && (inSource.Version == inTarget.Version || !writer.KeepsVersions);
+        && inSource.Version == inTarget.Version;
 
     /// <summary>
     /// Whether to delete a row that etcd does not have. Unless this import copied it, it may come from an earlier

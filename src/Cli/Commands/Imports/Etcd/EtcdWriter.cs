@@ -10,17 +10,10 @@ namespace RaftCluster.Cli;
 /// <param name="target">The target cluster.</param>
 /// <param name="leases">The leases that the rows are on.</param>
 /// <param name="rejected">Called with a row that can't be written, and the reason. It throws to end the import.</param>
-/// <param name="warn">Prints a warning about what the copy will lack.</param>
-internal sealed class EtcdWriter(
-    EtcdNodes target,
-    EtcdLeases leases,
-    Action<ByteString, string> rejected,
-    Action<string> warn
-)
+internal sealed class EtcdWriter(EtcdNodes target, EtcdLeases leases, Action<ByteString, string> rejected)
 {
     // The limits of one request.
     private const int MaxChanges = 1024;
-    private const int MaxChangesPerTransaction = 128;
     private const int MaxBytes = 1 << 20;
 
     /// <summary>An allowance for the bytes that a change takes in a request besides its key and value.</summary>
@@ -28,9 +21,6 @@ internal sealed class EtcdWriter(
 
     /// <summary>How often a batch is tried while one of its leases is missing in the target.</summary>
     private const int Tries = 5;
-
-    /// <summary>False when the cluster has members of an earlier version, which can't set a row's version.</summary>
-    internal bool KeepsVersions { get; private set; } = true;
 
     /// <summary>Writes changes.</summary>
     /// <param name="changes">The changes, ordered by revision.</param>
@@ -97,13 +87,7 @@ internal sealed class EtcdWriter(
         {
             try
             {
-                var written = KeepsVersions ? await ImportAsync(batch, stop) : await TransactAsync(batch, stop);
-                batch = batch[written..];
-            }
-            catch (RpcException old) when (old.StatusCode == StatusCode.Unimplemented && KeepsVersions)
-            {
-                KeepsVersions = false;
-                warn("Some nodes run an earlier version: the copy is slower, and the version of each key is reset.");
+                batch = batch[await ImportAsync(batch, stop)..];
             }
             catch (RpcException gone) when (gone.StatusCode == StatusCode.NotFound && tries++ < Tries)
             {
@@ -153,53 +137,6 @@ internal sealed class EtcdWriter(
             isWrite: true
         );
         return response.Written;
-    }
-
-    /// <summary>Writes the first revision of the changes with etcd's standard API.</summary>
-    /// <returns>How many of the changes are written.</returns>
-    private async Task<int> TransactAsync(List<EtcdChange> batch, CancellationToken stop)
-    {
-        var changes = batch
-            .TakeWhile(change => change.Revision == batch[0].Revision)
-            .Take(MaxChangesPerTransaction)
-            .ToList();
-        var deletes = new TxnRequest();
-        var puts = new TxnRequest();
-        foreach (var change in changes)
-        {
-            // Version 0 is a delete. Version 1 is a delete and then a put, which gives the row a new creation revision.
-            if (change.Version <= 1)
-            {
-                deletes.Success.Add(new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = change.Key } });
-            }
-
-            if (change.Version >= 1)
-            {
-                puts.Success.Add(
-                    new RequestOp
-                    {
-                        RequestPut = new PutRequest
-                        {
-                            Key = change.Key,
-                            Value = change.Value,
-                            Lease = LeaseOf(change),
-                        },
-                    }
-                );
-            }
-        }
-
-        // They are two transactions, because etcd's API rejects a delete and a put of the same key in one.
-        foreach (var request in new[] { deletes, puts }.Where(static request => request.Success.Count > 0))
-        {
-            _ = await target.CallAsync(
-                (invoker, options) => new KV.KVClient(invoker).TxnAsync(request, options),
-                stop,
-                isWrite: true
-            );
-        }
-
-        return changes.Count;
     }
 
     /// <summary>The change's lease; 0, for none, if it has none or the target has no copy of that lease.</summary>
