@@ -152,7 +152,6 @@ internal sealed class Run(BenchOptions options)
             {
                 await product.StartAsync(stop);
                 var node = await product.NodeAsync(Via.Leader, stop);
-                await product.RaiseFormatsAsync(stop);
                 new ClientLoad(product.Dialect, _rows).Fill(node);
                 foreach (var work in options.Works)
                 {

@@ -19,10 +19,6 @@ internal static partial class BenchCommand
         var turns = Number("--turns", "How often the two clusters of a pair take turns.", 24, 1, 1_000);
         var starts = Number("--starts", "How many pairs of starts are timed; under 6 for none.", 60, 0, 1_000);
         var keys = Number("--keys", "How many rows.", 10_000, WorkNames.TransactionKeys, 10_000_000);
-        var newest = new Option<bool>("--newest-formats")
-        {
-            Description = "Each build uses its newest formats, not those that it begins with.",
-        };
         var (folder, program) = RecoveryOptions();
         var command = new Command(
             "pairs",
@@ -35,7 +31,6 @@ internal static partial class BenchCommand
             turns,
             starts,
             keys,
-            newest,
             folder,
             program,
         };
@@ -51,7 +46,6 @@ internal static partial class BenchCommand
                             parsed.GetValue(turns),
                             parsed.GetValue(starts),
                             parsed.GetValue(keys),
-                            parsed.GetValue(newest),
                             DataFolderIn(parsed.GetRequiredValue(folder))
                         )
                     ).MeasureAsync(stop)

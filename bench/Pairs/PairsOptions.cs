@@ -8,7 +8,6 @@ namespace RaftCluster.Bench.Pairs;
 /// <param name="Turns">How often the clusters of a pair take turns.</param>
 /// <param name="Starts">How many pairs of starts are timed; none if they are too few for an interval.</param>
 /// <param name="Keys">How many rows, all written beforehand.</param>
-/// <param name="NewestFormats">Whether each cluster first raises its state version.</param>
 /// <param name="Folder">Where data and logs go; removed afterwards.</param>
 internal sealed record PairsOptions(
     string Program,
@@ -18,6 +17,5 @@ internal sealed record PairsOptions(
     int Turns,
     int Starts,
     int Keys,
-    bool NewestFormats,
     string Folder
 );

@@ -150,11 +150,6 @@ internal sealed class PairsRun(PairsOptions options)
         foreach (var cluster in clusters)
         {
             await cluster.StartAsync(stop);
-            if (options.NewestFormats)
-            {
-                await cluster.RaiseFormatsAsync(stop);
-            }
-
             turns.Add(await work.PrepareAsync(cluster, options.Keys, stop));
             await turns[^1](0);
         }

@@ -19,9 +19,6 @@ internal interface IServers : IAsyncDisposable
     /// <summary>Starts the processes and waits until they serve.</summary>
     Task StartAsync(CancellationToken stop);
 
-    /// <summary>Has the servers use their newest formats, if they begin with older ones.</summary>
-    Task RaiseFormatsAsync(CancellationToken stop) => Task.CompletedTask;
-
     /// <summary>Clears what earlier writes left in the servers, where that would slow the next round.</summary>
     Task FlushAsync(CancellationToken stop) => Task.CompletedTask;
 

@@ -140,27 +140,6 @@ internal sealed class RaftServers(string program, string folder, params string[]
         return answer.IsSuccessStatusCode;
     }
 
-    /// <summary>
-    /// Has a cluster of 0.2.0 use its newest formats: it keeps those of 0.1.0 until a request needs more. Version 0.1.0
-    /// rejects the request as malformed.
-    /// </summary>
-    public Task RaiseFormatsAsync(CancellationToken stop) =>
-        Until.AnsweredAsync(
-            "the state version is raised",
-            _processes,
-            async () =>
-            {
-                using var body = new StringContent(
-                    """{"then":[{"op":"append","key":"x","value":"x"},{"op":"delete","key":"x"}]}""",
-                    null,
-                    "application/json"
-                );
-                using var answer = await _http.PostAsync(new Uri($"http://{_nodes[0]}/v1/txn"), body, stop);
-                return answer.IsSuccessStatusCode || answer.StatusCode == HttpStatusCode.BadRequest ? "raised" : null;
-            },
-            stop
-        );
-
     /// <summary>Makes a token that may write all rows, and has no limits.</summary>
     public async Task<string> MakeTokenAsync(CancellationToken stop) =>
         (await PutAsync("/v1/tokens/bench", """{"role":"write"}""", stop)).GetProperty("token").GetString()!;

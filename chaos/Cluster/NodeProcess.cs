@@ -123,8 +123,7 @@ internal sealed partial class NodeProcess(
     /// <summary>Whether a line of a node's log reports an internal error that no injected fault explains.</summary>
     public static bool ReportsSurvivedBug(string line) => SurvivedBug().IsMatch(line);
 
-    // Nodes before 0.7.0 log "ends".
-    [GeneratedRegex(@"internal error in (?!.*(the node (exits|ends)|(Memory|IO|Canceled|Disposed)Exception))")]
+    [GeneratedRegex(@"internal error in (?!.*(the node exits|(Memory|IO|Canceled|Disposed)Exception))")]
     private static partial Regex SurvivedBug();
 
     private void Say(string? line)

@@ -195,11 +195,7 @@ internal sealed class Drill : IDisposable
     public Task RedundantAsync() =>
         UntilAsync(
             "the cluster is redundant",
-            async () =>
-                // The previous release may not know the question.
-                await Api.GetAsync(AnyVoter, "/readyz?redundant=true") is { Status: not 400 } reply
-                    ? reply.Problem
-                    : null
+            async () => (await Api.GetAsync(AnyVoter, "/readyz?redundant=true")).Problem
         );
 
     /// <summary>Waits until the sharded table has nothing left to move.</summary>

@@ -35,12 +35,9 @@ internal static class UpgradeProcedures
     /// <summary>It ends with an upgrade, because the checks are those of the current release.</summary>
     private static async Task RollBackAsync(Drill drill)
     {
-        var (previous, pinned) = (drill.Operator.Release, drill.Pick(drill.Voters));
-        var version = (await drill.Api.RequireAsync("GET", "/v1/cluster")).Json.GetProperty("stateVersion");
-        pinned.Unit = pinned.Unit.Plus(drill.Page(Upgrade)["--state-version N"].Replace(("N", $"{version}")).Text);
+        var previous = drill.Operator.Release;
         await InstallAsync(drill, drill.Current);
         await InstallAsync(drill, previous);
-        pinned.Unit = pinned.Unit.Without("--state-version");
         await UpgradeAsync(drill);
     }
 

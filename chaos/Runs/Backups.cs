@@ -20,7 +20,6 @@ internal sealed class Backups(FaultContext context, Random chance)
     public const string ArchiveName = "archive";
 
     private const int Kept = 2;
-    private const int FirstWithNewFences = 6;
 
     private static readonly TimeSpan _pace = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(60);
@@ -347,15 +346,6 @@ internal sealed class Backups(FaultContext context, Random chance)
     /// </summary>
     private async Task CheckFenceAsync(HttpConnection connection, Operation save)
     {
-        using var members = JsonDocument.Parse((await GetAsync(connection, "/v1/members")).Body);
-        if (
-            !members.RootElement.TryGetProperty("stateVersion", out var version)
-            || version.GetInt32() < FirstWithNewFences
-        )
-        {
-            return;
-        }
-
         using var granted = JsonDocument.Parse((await AskAsync(connection, "PUT", "/v1/locks/after-the-run")).Body);
         var fence = granted.RootElement.GetProperty("fence").GetInt64();
         var highest = context.Journal.Records.OfType<Operation>().Max(operation => operation.Fence);

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -77,9 +78,10 @@ func isPlain(cfg *ClusterConfig) bool {
 	return cfg.MaxRequestBytes == 0 && cfg.MaxTxnOps == 0 && cfg.ClientTLS == nil && cfg.PeerTLS == nil && !cfg.UseIP && cfg.WatchProgressNotifyInterval == 0
 }
 
-func isOfPartitions(t testing.TB) bool {
-	return t != nil && strings.Contains(t.Name(), "Partition")
-}
+// partitioning matches the tests that separate nodes from each other.
+var partitioning = regexp.MustCompile(`Partition|PauseMember|SwitchSetEndpoints|V3LeaseFailover|RestoreSnapshotUnsync`)
+
+func isOfPartitions(t testing.TB) bool { return t != nil && partitioning.MatchString(t.Name()) }
 
 func skipException(t testing.TB) {
 	if reason := findNote(t, "never"); reason != "" && os.Getenv("ETCD_SUITE_ALL") == "" {

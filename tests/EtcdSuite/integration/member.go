@@ -21,7 +21,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// member is one node: a process, the relay by which clients reach it, and those by which it reaches the others.
+// member is one node: a process, the relay by which clients reach it, and in tests of partitions that of its peers.
 type member struct {
 	etcdserver.ServerConfig
 	ClientTLSInfo *transport.TLSInfo
@@ -32,7 +32,7 @@ type member struct {
 	index      int
 	http, peer int
 	relay      *relay
-	links      map[int]*relay
+	gate       *relay
 	process    *exec.Cmd
 	stdin      io.Closer
 	stopped    chan struct{}
@@ -49,7 +49,7 @@ func newMember(t testing.TB, c *cluster, index int) *member {
 	folder, err := ioutil.TempDir("", "node")
 	check(t, err)
 
-	m := &member{cluster: c, index: index, ClientTLSInfo: c.cfg.ClientTLS, links: map[int]*relay{}, http: freePort(), peer: freePort()}
+	m := &member{cluster: c, index: index, ClientTLSInfo: c.cfg.ClientTLS, http: freePort(), peer: freePort()}
 	m.s = &server{m}
 	m.Name = fmt.Sprintf("n%d", index+1)
 	m.DataDir = filepath.Join(folder, "data")
@@ -83,21 +83,12 @@ func (m *member) ElectionTimeout() time.Duration {
 
 func (m *member) start() error {
 	var members []string
-	for i, other := range m.cluster.Members {
-		peer := other.peer
-		if i != m.index {
-			if m.links[i] == nil {
-				m.links[i] = newRelay(other.peer)
-			}
-
-			peer = m.links[i].port
-		}
-
-		members = append(members, fmt.Sprintf("%s=%s/127.0.0.1:%d", other.Name, other.url(), peer))
+	for _, other := range m.cluster.Members {
+		members = append(members, fmt.Sprintf("%s=%s/%s", other.Name, other.url(), other.peerAddress()))
 	}
 
 	arguments := []string{
-		"--node", m.Name, "--data", m.DataDir, "--http", m.url(), "--peer", fmt.Sprintf("127.0.0.1:%d", m.peer),
+		"--node", m.Name, "--data", m.DataDir, "--http", m.url(), "--peer", m.peerAddress(),
 		"--exit-with-parent", "--log-level", "warning", "--etcd-metrics",
 		"--election-timeout", m.ElectionTimeout().String(), "--feed-progress", m.cluster.progress().String(),
 	}
@@ -108,8 +99,10 @@ func (m *member) start() error {
 	}
 
 	if m.cluster.isPartitioned {
-		// Raising the state version would give all nodes the leader's list of members, and so the leader's relays.
-		arguments = append(arguments, "--state-version", "2")
+		arguments = append(arguments, "--listen", loopback)
+		if m.gate == nil {
+			m.gate = newGate(m.peer)
+		}
 	}
 
 	if tls := m.cluster.cfg.ClientTLS; tls != nil {
@@ -152,6 +145,14 @@ func (m *member) start() error {
 		close(stopped)
 	}(m.process, m.stopped)
 	return m.relay.listen()
+}
+
+func (m *member) peerAddress() string {
+	if m.cluster.isPartitioned {
+		return fmt.Sprintf("%s:%d", gateHost, m.peer)
+	}
+
+	return fmt.Sprintf("%s:%d", loopback, m.peer)
 }
 
 func (m *member) url() string {
@@ -207,9 +208,8 @@ func (m *member) Terminate(t testing.TB) {
 	m.Stop(t)
 	ports := []int{m.http, m.peer, m.relay.port}
 	m.relay.close()
-	for _, link := range m.links {
-		link.close()
-		ports = append(ports, link.port)
+	if m.gate != nil {
+		m.gate.close()
 	}
 
 	releasePorts(ports)
@@ -306,10 +306,10 @@ func (m *member) PauseConnections() { m.isWorn = true; m.relay.pause(true) }
 func (m *member) UnpauseConnections() { m.relay.pause(false) }
 
 // Blackhole loses what clients and the node send each other.
-func (m *member) Blackhole() { m.isWorn = true; m.relay.lose(true) }
+func (m *member) Blackhole() { m.isWorn = true; m.relay.loseFrom(anyone, true) }
 
 // Unblackhole serves new connections again.
-func (m *member) Unblackhole() { m.relay.lose(false) }
+func (m *member) Unblackhole() { m.relay.loseFrom(anyone, false) }
 
 // InjectPartition cuts the node off from others.
 func (m *member) InjectPartition(_ testing.TB, others ...*member) { m.setPartition(true, others) }
@@ -327,8 +327,8 @@ func (m *member) setPartition(isCut bool, others []*member) {
 	m.isWorn = true
 	for _, other := range others {
 		if other != m {
-			m.links[other.index].lose(isCut)
-			other.links[m.index].lose(isCut)
+			m.gate.loseFrom(other.Name, isCut)
+			other.gate.loseFrom(m.Name, isCut)
 		}
 	}
 }

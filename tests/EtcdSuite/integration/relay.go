@@ -5,14 +5,28 @@ import (
 	"io/ioutil"
 	"net"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 )
 
+const (
+	loopback, gateHost = "127.0.0.1", "127.0.0.2"
+
+	// anyone is the caller of each connection that does not pass a gate.
+	anyone = ""
+
+	// beforeCaller is the offset of the caller's name in a hello (docs/internals/formats/peer.md).
+	beforeCaller = 28
+)
+
+var nodeName = regexp.MustCompile(`n\d+`)
+
 // relay hands connections on to a port, and can drop them, let them wait or lose what they carry.
 type relay struct {
+	host     string
 	port, to int
 
 	mu       sync.Mutex
@@ -20,11 +34,17 @@ type relay struct {
 	listener net.Listener
 	open     map[net.Conn]bool
 	isPaused bool
-	isLossy  bool
+	callers  map[net.Conn]string
+	lossy    map[string]bool
 }
 
-func newRelay(to int) *relay {
-	r := &relay{port: freePort(), to: to, open: map[net.Conn]bool{}}
+func newRelay(to int) *relay { return startRelay(loopback, freePort(), to) }
+
+// newGate stands before a node's peer port. All nodes share one list of addresses, so it tells callers apart by their hello.
+func newGate(port int) *relay { return startRelay(gateHost, port, port) }
+
+func startRelay(host string, port, to int) *relay {
+	r := &relay{host: host, port: port, to: to, open: map[net.Conn]bool{}, callers: map[net.Conn]string{}, lossy: map[string]bool{}}
 	r.changed = sync.NewCond(&r.mu)
 	if err := r.listen(); err != nil {
 		panic(err)
@@ -40,7 +60,7 @@ func (r *relay) listen() error {
 		return nil
 	}
 
-	listener, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(r.port))
+	listener, err := net.Listen("tcp", r.host+":"+strconv.Itoa(r.port))
 	if err == nil {
 		r.listener = listener
 		go r.accept(listener)
@@ -108,7 +128,12 @@ func (r *relay) carry(from, to net.Conn) {
 		}
 
 		r.mu.Lock()
-		isLossy := r.isLossy
+		if _, isKnown := r.callers[from]; r.host == gateHost && !isKnown && n > beforeCaller {
+			caller := string(nodeName.Find(buffer[beforeCaller:n]))
+			r.callers[from], r.callers[to] = caller, caller
+		}
+
+		isLossy := r.lossy[r.callers[from]]
 		r.mu.Unlock()
 		if isLossy {
 			// A connection that lost something stays lost.
@@ -125,6 +150,7 @@ func (r *relay) carry(from, to net.Conn) {
 func (r *relay) forget(connection net.Conn) {
 	r.mu.Lock()
 	delete(r.open, connection)
+	delete(r.callers, connection)
 	r.mu.Unlock()
 	connection.Close()
 }
@@ -145,12 +171,15 @@ func (r *relay) pause(isPaused bool) {
 	r.mu.Unlock()
 }
 
-func (r *relay) lose(isLossy bool) {
+func (r *relay) loseFrom(caller string, isLossy bool) {
 	r.mu.Lock()
-	r.isLossy = isLossy
-	r.mu.Unlock()
-	if !isLossy {
-		r.drop()
+	defer r.mu.Unlock()
+	r.lossy[caller] = isLossy
+	for connection := range r.open {
+		if !isLossy && r.callers[connection] == caller {
+			connection.Close()
+			delete(r.open, connection)
+		}
 	}
 }
 

@@ -91,7 +91,7 @@ public sealed class WireTests
     [InlineData("growth --values 1048577", "'1048577' is not a number from 1 to 1048576")]
     [InlineData("growth --nodes 2", "'2' is not 1, 3, 5 or 7")]
     [InlineData("run --work txn --value-size 501", "with --work txn a value has at most 500 bytes")]
-    [InlineData("pairs --before old --work put,txn --newest-formats", null)]
+    [InlineData("pairs --before old --work put,txn", null)]
     [InlineData("cost --only page,count --rows 50000 --scale 10 --etcd etcd", null)]
     [InlineData("cost --only list", "no row is called 'list'")]
     [InlineData("cost --scale 0.5", "'0.5' is not a number from 1 to 1000")]
