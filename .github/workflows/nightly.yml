@@ -27,7 +27,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          # Earlier releases are built from the history.
+          # The last release is built from the history.
           fetch-depth: 0
           persist-credentials: false
       - run: .ci/prepare

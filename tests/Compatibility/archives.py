@@ -1,9 +1,7 @@
-"""Opens what version 0.4.0 stored: also issuers, limits by caller, owners, deltas between sites, and archives."""
+"""Opens what version 0.4.0 stored: also issuers, limits by caller, owners, and archives."""
 import contextlib
-import io
 import json
 import shutil
-import struct
 
 from cluster import PORTS_WITH_LEARNERS, RELEASES, Cluster, Failed, Transport, addresses, ask, get, run, wait
 from features import VOTERS, WEBHOOKS, Features, receiving
@@ -30,14 +28,12 @@ class Archives(Features):
         write_site_tokens(folder, {})
 
     def answer(self, question):
-        port, path, kind = PORTS[question["node"]][0], question["path"], question.get("kind")
-        expected = question.get("answer", question.get("must"))
+        port, path, kind = self.ports[question["node"]][0], question["path"], question.get("kind")
+        expected = question["answer"]
         if kind == "command":
             done = run(self.programs.raftctl, *path.split(), folder=self.folder)
             prints_json = "--json" in path and done.returncode == 0
             return {"code": done.returncode} | ({"printed": json.loads(done.stdout)} if prints_json else {})
-        if kind == "deltas":
-            return deltas(port, path, question["table"])
         if kind == "first":
             return {"keys": first_keys(port, path, len(expected["keys"]))}
         if kind == "beside a feed":
@@ -73,6 +69,7 @@ class Archives(Features):
     def compare_sites(self, cluster):
         """Yields the differences of the running sites, before and after they are linked."""
         wait("ready nodes", lambda: all(ask(port, "GET", "/readyz")[0] == 200 for port in cluster.ports))
+        yield from cluster.compare_state_versions("as stored")
         for stage in ("as stored", "work goes on"):
             yield from self.compare(stage)
 
@@ -105,6 +102,7 @@ class Archives(Features):
                 (self.folder / stage).rename(cluster.folder / "e1")
             port = cluster.start("e1", "--site-tokens", self.folder / "e-tokens", *WEBHOOKS)
             wait("a leader", lambda: get(port, "/v1/kv?limit=1"))
+            yield from cluster.compare_state_versions(stage, is_restored=bool(arguments))
             yield from self.compare(stage)
             yield from differences(f"{stage}: a clean stop", {"e1": 0}, cluster.stop())
 
@@ -124,40 +122,6 @@ def first_keys(port, path, count):
         done = {"claim": taken["claim"], "done": [event["id"] for event in taken["events"]]}
         ask(port, "POST", f"{path}/settle", json.dumps(done))
     return keys[:count]
-
-
-def deltas(port, path, table):
-    """Requests a table's changes as a site of 0.4.0 does, and expands the deltas among them."""
-    form, kinds, short = site_page(port, path, table, "; deltas=1")
-    _, _, whole = site_page(port, path, table, "")
-    return {"format": form, "kinds": kinds, "small": 10 * sum(map(len, short)) < sum(map(len, whole)),
-            "expands": list(map(expands, short[1:], whole, whole[1:]))}
-
-
-def site_page(port, path, table, parameters):
-    """Returns the format of a page between sites, and the kinds and the records of a table's changes in it."""
-    accept = f"application/vnd.raftcluster.site-changes; format=3{parameters}"
-    page = io.BytesIO(ask(port, "GET", path, headers={"Accept": accept})[2])
-
-    def part(bytes_of_length):
-        return page.read(int.from_bytes(page.read(bytes_of_length), "little"))
-
-    form, _head, kinds, records = page.read(1)[0], part(4), [], []
-    while kind := page.read(1):
-        name, record = part(1), part(4)
-        if name == table.encode():
-            kinds.append(kind[0])
-            records.append(record)
-    return form, kinds, records
-
-
-def expands(delta, previous, whole):
-    """Whether the steps of a delta, with some part of the previous record as their base, give the whole record."""
-    stream, steps = io.BytesIO(delta[2 + int.from_bytes(delta[:2], "little") + 20:]), []
-    while length := stream.read(4):
-        steps.append((stream.read(int.from_bytes(length, "little")), *struct.unpack("<II", stream.read(8))))
-    return any(b"".join(literal + previous[start + at:start + at + length] for literal, at, length in steps) == whole
-               for start in range(len(previous)))
 
 
 def wait_for_archive(port):

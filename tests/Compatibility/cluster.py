@@ -1,4 +1,5 @@
 """Runs the built programs, and asks nodes over HTTP."""
+import contextlib
 import ctypes
 import fcntl
 import http.client
@@ -6,6 +7,7 @@ import itertools
 import json
 import os
 import socket
+import ssl
 import struct
 import subprocess
 import sys
@@ -14,19 +16,24 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-COMMITS = {"0.1.0": "3b204d8", "0.2.0": "12b28c8", "0.3.0": "649c68eb", "0.4.0": "a0e37e32", "0.5.0": "c28f3fdb",
-           "0.6.0": "ca73ce6c", "0.7.0": "a81680cba"}
-OLDEST, *_, NEWEST = COMMITS
-RELEASES = {version: HERE / version for version in COMMITS}
+BUILT = ROOT / "src/Cli/bin/Release/net11.0"
+RELEASES = {version: HERE / version
+            for version in ("0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0")}
+OLDEST, *_, NEWEST = RELEASES
+NEWEST_COMMIT = "52ed349f6"
+# The state version to which a cluster on older data rises by itself.
+FLOOR = 10
 ADMIN_TOKEN = "compat-admin-token-0123456789"
 # The stored nodes of 0.1.0 know each other by these HTTP and peer ports of 127.0.0.1. The other clusters use them in turn.
 PORTS = [(24810 + number, 24820 + number) for number in range(1, 5)]
 # Those of 0.2.0: three nodes of the site eu, and one of the site us.
 PORTS_OF_SITES = {name: (24850 + number, 24860 + number) for number, name in enumerate(["e1", "e2", "e3", "u1"], 1)}
-# Those of 0.3.0 to 0.7.0: three voters and up to two learners of the site eu, one node of the site us, and the
+# Those of 0.3.0 to 0.8.0: three voters and up to two learners of the site eu, one node of the site us, and the
 # webhooks' receiver.
 PORTS_WITH_LEARNERS = {
     name: (24870 + number, 24880 + number) for number, name in enumerate(["e1", "e2", "e3", "e4", "e5", "u1"], 1)}
+# The three voters of 0.8.0 that have TLS.
+PORTS_WITH_TLS = {f"p{number}": (24876 + number, 24886 + number) for number in range(1, 4)}
 WEBHOOK_PORT = 24890
 # Seconds. Only a check that fails waits so long.
 TIMEOUT = 180
@@ -60,8 +67,17 @@ class Programs:
 
 
 class Transport:
-    """How the checks reach their nodes: in clear, or by TLS once `context` is set."""
+    """How the checks reach their nodes: in clear, or by TLS within `secured`."""
     context = None
+
+    @classmethod
+    @contextlib.contextmanager
+    def secured(cls, authority):
+        cls.context = ssl.create_default_context(cafile=authority)
+        try:
+            yield
+        finally:
+            cls.context = None
 
     @classmethod
     def url(cls, port):
@@ -79,7 +95,8 @@ def claim_ports():
     if is_isolated := sys.platform == "linux" and ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0:
         with socket.socket() as control:
             fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
-    for port in itertools.chain(*PORTS, *PORTS_OF_SITES.values(), *PORTS_WITH_LEARNERS.values(), [WEBHOOK_PORT]):
+    for port in itertools.chain(*PORTS, *PORTS_OF_SITES.values(), *PORTS_WITH_LEARNERS.values(),
+                                *PORTS_WITH_TLS.values(), [WEBHOOK_PORT]):
         socket.create_server(("127.0.0.1", port)).close()
     return is_isolated
 
@@ -150,6 +167,15 @@ class Cluster:
             "failover", "--endpoints", f"http://127.0.0.1:{self.ports[0]}", "--token-file", self.token_file))
         wait("a leader", lambda: all(get(port, "/v1/cluster")["leader"] for port in self.ports))
 
+    def compare_state_versions(self, stage, *, is_restored=False, token=ADMIN_TOKEN):
+        """Yields the running nodes that are not at the floor, or after a restore at their newest state version."""
+        for (name, process), port in zip(self.processes.items(), self.ports):
+            if process.poll() is None:
+                status = wait(f"state version {FLOOR} at {name} ({stage})", lambda: (
+                    (status := get(port, "/v1/cluster", token))["stateVersion"] >= FLOOR and status))
+                if status["stateVersion"] != (due := status["ownStateVersion"] if is_restored else FLOOR):
+                    yield f"{stage}: {name} has state version {status['stateVersion']} instead of {due}"
+
     def raftctl(self, *arguments):
         done = run(self.programs.raftctl, *arguments)
         if done.returncode != 0:
@@ -162,6 +188,12 @@ class Cluster:
         for process in processes.values():
             process.terminate()
         return {name: process.wait(TIMEOUT) for name, process in processes.items()}
+
+    def kill(self, *names):
+        for name in names:
+            self.processes[name].kill()
+        for name in names:
+            self.processes[name].wait()
 
 
 def ask(port, method, path, body=None, headers=None):

@@ -9,7 +9,7 @@ from archives import EU, PORTS, body, check_files, wait_for_archive
 from cluster import RELEASES, Cluster, Programs, ask, get, wait
 from record import write_site_tokens
 from stored import differences
-from timelines import ELECTING, Timelines, check_builds, page_head
+from timelines import ELECTING, Timelines, check_builds
 
 REPLICA = "e4"
 
@@ -23,7 +23,7 @@ class Failovers(Timelines):
         super().__init__(programs, folder, release)
 
     def answer(self, question: dict[str, Any]) -> Any:
-        port, path, kind = PORTS[question["node"]][0], question["path"], question.get("kind")
+        port, path, kind = self.ports[question["node"]][0], question["path"], question.get("kind")
         if kind == "status":
             return {"status": ask(port, "GET", path)[0]}
         if kind == "apart":
@@ -36,18 +36,20 @@ class Failovers(Timelines):
             return {"replicas": [one["id"] for one in body(port, path).get("members", []) if one.get("replica")]}
         if kind == "failovers":
             return {"failovers": body(port, path).get("failovers") or []}
-        if kind == "page":
-            form, head = page_head(port, path, 5)
-            return {"format": form, "failovers": {one["site"]: one for one in head.get("failovers", [])}}
         return super().answer(question)
 
-    def compare_stored(self, stage: str, directories: dict[str, str], *options: str, **start: Any) -> Iterator[str]:
+    def compare_stored(
+        self, stage: str, directories: dict[str, str], *options: str, is_restored: bool = False, **start: Any
+    ) -> Iterator[str]:
         """Yields the differences of nodes that start on other data directories of the sample."""
-        with Cluster(self.programs, self.folder / f"from {stage}", [PORTS[name] for name in directories]) as cluster:
+        with Cluster(
+            self.programs, self.folder / f"from {stage}", [self.ports[name] for name in directories]
+        ) as cluster:
             for name, directory in directories.items():
                 tokens, data = self.folder / f"{name[0]}-tokens", self.folder / directory
                 cluster.start(name, "--site-tokens", tokens, *options, data=data, **{"settings": ELECTING} | start)
             wait("a leader", lambda: all(get(port, "/v1/kv?limit=1") for port in cluster.ports))
+            yield from cluster.compare_state_versions(stage, is_restored=is_restored)
             yield from self.compare(stage)
             yield from differences(f"{stage}: clean stops", dict.fromkeys(directories, 0), cluster.stop())
 
@@ -77,6 +79,7 @@ def check_data(programs: Programs, folder: Path) -> Iterator[str]:
             for name in names:
                 cluster.start(name, *record.options(name), settings=ELECTING)
             wait("ready nodes", lambda: all(ask(port, "GET", "/readyz")[0] == 200 for port in cluster.ports))
+            yield from cluster.compare_state_versions(stage)
             yield from record.compare(stage)
         yield from record.compare("work goes on")
         write_site_tokens(folder, record.sample["tokens"])

@@ -10,8 +10,8 @@ import shutil
 import threading
 
 import packages
-from cluster import (ADMIN_TOKEN, PORTS_WITH_LEARNERS, RELEASES, WEBHOOK_PORT, Cluster, Failed, Transport, addresses,
-                     ask, get, run, wait)
+from cluster import (ADMIN_TOKEN, PORTS_WITH_LEARNERS, PORTS_WITH_TLS, RELEASES, WEBHOOK_PORT, Cluster, Failed,
+                     Transport, addresses, ask, get, run, wait)
 from editor import Editor
 from record import Record, write_site_tokens
 from stored import differences, unpack
@@ -52,7 +52,7 @@ class Features(Record):
     """Besides HTTP requests, the record has questions of other kinds."""
 
     def __init__(self, programs, folder, release=RELEASE):
-        super().__init__(release, PORTS)
+        super().__init__(release, PORTS | PORTS_WITH_TLS)
         self.programs, self.folder, self.release = programs, folder, release
 
     @functools.cached_property
@@ -64,7 +64,7 @@ class Features(Record):
         return {"header", "next", "context", "detail", "ttlMs"} | of_problems
 
     def answer(self, question):
-        port, kind = PORTS[question["node"]][0], question.get("kind")
+        port, kind = self.ports[question["node"]][0], question.get("kind")
         if kind == "packages":
             return self.read(question, self.call(self.program, question).encode())
         if kind == "raftctl":
@@ -108,7 +108,7 @@ class Features(Record):
 
     def work(self, port, question):
         """Takes and finishes events until none is left. Only the order within a key is promised."""
-        events, due = [], len(question.get("answer", question.get("must"))["events"])
+        events, due = [], len(question["answer"]["events"])
         while True:
             timeout = "60s" if len(events) < due else "1s"
             status, _, content = ask(port, "POST", f"{question['path']}/take?worker=later&most=1000&wait={timeout}")
@@ -133,6 +133,7 @@ def check_data(programs, folder):
             cluster.start(name, "--site-tokens", folder / f"{name[0]}-tokens", *WEBHOOKS, *failover)
         cluster.elect()
         wait("ready nodes", lambda: all(ask(port, "GET", "/readyz")[0] == 200 for port in cluster.ports))
+        yield from cluster.compare_state_versions("as stored")
         yield from record.compare("as stored")
 
         write_site_tokens(folder, record.sample["tokens"])
@@ -159,4 +160,5 @@ def check_backups(programs, folder):
                             "--data", cluster.folder / "e1", "--node", "e1", *addresses(PORTS["e1"]))
             port = cluster.start("e1", "--site-tokens", folder / "e-tokens", *WEBHOOKS)
             wait("a leader", lambda: get(port, "/v1/kv?limit=1"))
+            yield from cluster.compare_state_versions(stage, is_restored=True)
             yield from record.compare(stage)

@@ -1,10 +1,9 @@
-"""Takes a release's files from the repository's history, builds them, and runs its xUnit tests.
+"""Takes the last release's files from the repository's history, builds them, and runs its xUnit tests.
 
-As a program, it builds the node and raftctl of the newest release, and prints that checkout's directory.
+As a program, it builds the node and raftctl of that release, and prints that checkout's directory.
 """
 
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -13,12 +12,12 @@ from pathlib import Path
 from typing import Any, NoReturn
 from xml.etree import ElementTree
 
-from cluster import COMMITS, NEWEST, ROOT
+from cluster import NEWEST, NEWEST_COMMIT, ROOT
 
 # The outcome of each case of each test: PASS, SKIP or the message of a failure.
 Results = dict[str, list[str]]
 PASS, SKIP = "Pass", "Skip"
-OLD_FRAMEWORK, FRAMEWORK = "net10.0", "net11.0"
+FRAMEWORK = "net11.0"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "raftcluster/releases" / FRAMEWORK
 
 
@@ -28,24 +27,12 @@ def unavailable(reason: str) -> NoReturn:
     sys.exit(3)
 
 
-def extract(release: str, directory: Path, *paths: str) -> None:
-    commit = COMMITS[release]
-    if subprocess.run(["git", "cat-file", "-e", commit], cwd=ROOT, capture_output=True).returncode:
-        unavailable(f"The history lacks {commit}: run 'git fetch --unshallow'.")
-    archive = subprocess.check_output(["git", "archive", commit, *paths], cwd=ROOT)
+def extract(directory: Path, *paths: str) -> None:
+    if subprocess.run(["git", "cat-file", "-e", NEWEST_COMMIT], cwd=ROOT, capture_output=True).returncode:
+        unavailable(f"The history lacks {NEWEST_COMMIT}: run 'git fetch --unshallow'.")
+    archive = subprocess.check_output(["git", "archive", NEWEST_COMMIT, *paths], cwd=ROOT)
     directory.mkdir(parents=True, exist_ok=True)
     subprocess.run(["tar", "-x", "-C", directory], input=archive, check=True)
-    retarget(directory, commit, paths)
-
-
-def retarget(directory: Path, commit: str, paths: Iterable[str]) -> None:
-    """Moves a release's files to today's .NET, because a machine need not have the one that they were written for."""
-    if (directory / "global.json").exists():
-        shutil.copy(ROOT / "global.json", directory)
-    search = ["git", "grep", "-I", "-z", "--files-with-matches", "--fixed-strings", OLD_FRAMEWORK, commit, "--", *paths]
-    for found in subprocess.run(search, cwd=ROOT, stdout=subprocess.PIPE).stdout.split(b"\0")[:-1]:
-        file = directory / found.decode().removeprefix(f"{commit}:")
-        file.write_bytes(file.read_bytes().replace(OLD_FRAMEWORK.encode(), FRAMEWORK.encode()))
 
 
 def build_project(project: Path, directory: Path) -> None:
@@ -54,18 +41,18 @@ def build_project(project: Path, directory: Path) -> None:
     subprocess.run(command, cwd=directory, check=True, stdout=sys.stderr)
 
 
-def build(release: str, project: str) -> Path:
+def build(project: str) -> Path:
     """Returns a checkout of the release in which a project of src is built. That happens once, in the user's cache."""
-    directory = CACHE / f"{release}-{project.lower()}"
+    directory = CACHE / f"{NEWEST}-{project.lower()}"
     if not (directory / "built").exists():
-        extract(release, directory)
+        extract(directory)
         build_project(directory / "src" / project, directory)
         (directory / "built").touch()
     return directory
 
 
-def build_node(release: str) -> Path:
-    return build(release, "Node") / f"src/Node/bin/Release/{FRAMEWORK}/raftcluster-node"
+def build_node() -> Path:
+    return build("Node") / f"src/Node/bin/Release/{FRAMEWORK}/raftcluster-node"
 
 
 def each(option: str, values: Iterable[str]) -> list[str]:
@@ -95,4 +82,4 @@ def failures(results: Results) -> dict[str, str]:
 
 
 if __name__ == "__main__":
-    print(build(NEWEST, "Cli"))
+    print(build("Cli"))

@@ -21,6 +21,7 @@ def check_data(programs, folder):
             failover = ["--members", members, "--failover", "manual"] if name in EU else []
             cluster.start(name, "--site-tokens", folder / f"{name[0]}-tokens", *SLOW_SWEEP, *failover)
         cluster.elect()
+        yield from cluster.compare_state_versions("as stored")
         yield from RECORD.compare("as stored")
 
         write_site_tokens(folder, SAMPLE["tokens"])
@@ -41,4 +42,5 @@ def check_backups(programs, folder):
             cluster.raftctl("backup", "restore", *files, "--data", cluster.folder / "e1", "--node", "e1", *addresses(PORTS_OF_SITES["e1"]))
             port = cluster.start("e1", "--site-tokens", folder / "e-tokens", *SLOW_SWEEP)
             wait("a leader", lambda: get(port, "/v1/cluster")["leader"])
+            yield from cluster.compare_state_versions(stage, is_restored=True)
             yield from RECORD.compare(stage)

@@ -1,12 +1,11 @@
 """Opens what version 0.7.0 stored: also receipts of retries, guards between sites, unique ids and a journal."""
 
-import io
 import json
 import shutil
 import sys
 import time
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, Optional
 
@@ -17,7 +16,6 @@ from record import write_site_tokens
 from stored import differences
 from timelines import ELECTING, electing
 
-RECEIPT = 81
 # A quorum of the site eu, and the site us.
 SITES = ("e1", "e2", "u1")
 
@@ -27,11 +25,11 @@ class Receipts(Failovers):
 
     archives = {"e2": "clear", "u1": "clear-us"}
 
-    def __init__(self, programs: Programs, folder: Path) -> None:
-        super().__init__(programs, folder, RELEASES["0.7.0"])
+    def __init__(self, programs: Programs, folder: Path, release: Path = RELEASES["0.7.0"]) -> None:
+        super().__init__(programs, folder, release)
 
     def answer(self, question: dict[str, Any]) -> Any:
-        port, path, kind = PORTS[question["node"]][0], question["path"], question.get("kind")
+        port, path, kind = self.ports[question["node"]][0], question["path"], question.get("kind")
         if kind == "status":
             headers = question.get("headers")
             if "login" in question:
@@ -59,11 +57,9 @@ class Receipts(Failovers):
         if kind == "says":
             done = run(self.programs.raftctl, *path.split(), folder=self.folder)
             return {"code": done.returncode, "named": question["names"] in done.stdout + done.stderr}
-        if kind == "page":
-            return receipts(port, path)
         return super().answer(question)
 
-    def compare_copies(self, stage: str, prefix: str, nodes: tuple[str, ...], *options: str) -> Iterator[str]:
+    def compare_copies(self, stage: str, prefix: str, nodes: Iterable[str], *options: str) -> Iterator[str]:
         """Yields the differences of a cluster whose data directories are named PREFIX-NODE."""
         directories = {name: f"{prefix}-{name}" for name in nodes}
         return self.compare_stored(stage, directories, *options, settings=electing("2s"))
@@ -84,27 +80,11 @@ def orders(port: int, path: str) -> str:
     return " ".join(f"{keys}*{order}" for order, keys in sorted(Counter(values.values()).items()))
 
 
-def receipts(port: int, path: str) -> dict[str, Any]:
-    """Requests changes as a site of 0.7.0 does. Returns the page's format, and the idempotency keys of its receipts."""
-    accept = "application/vnd.raftcluster.site-changes; format=6; echo=1"
-    page = io.BytesIO(ask(port, "GET", path, headers={"Accept": accept})[2])
-
-    def part(bytes_of_length: int) -> bytes:
-        return page.read(int.from_bytes(page.read(bytes_of_length), "little"))
-
-    form, _head, keys = page.read(1)[0], part(4), []
-    while kind := page.read(1):
-        _table, record = part(1), part(4)
-        if kind[0] == RECEIPT:
-            keys.append(record[2 : 2 + record[0]].decode())
-    return {"format": form, "receipts": keys}
-
-
-def shifted_clock(folder: Path, seconds: float) -> Optional[dict[str, str]]:
-    """Returns the variables that shift a program's clock, if this machine can do that."""
+def shifted_clock(folder: Path, made: float) -> Optional[dict[str, str]]:
+    """Returns the variables that set a program's clock to a minute after that time, if this machine can do that."""
     if sys.platform != "linux" or not shutil.which("cc"):
         return None
-    library = folder / "clock.so"
+    library, seconds = folder / "clock.so", made + 60 - time.time()
     done = run("cc", "-shared", "-fPIC", f"-DOFFSET=({seconds:.0f}L)", "-o", library, HERE / "clock.c", "-ldl")
     if done.returncode:
         raise Failed(f"clock.c does not compile: {done.stderr}")
@@ -122,7 +102,7 @@ def check_interrupted(programs: Programs, folder: Path) -> Iterator[str]:
     yield from check_files(folder, [])
     entry = str(record.sample["unflushed"])
     record.raftctl("recover", "--data", "without-log", "--skip-entry", entry, "--i-accept-data-loss")
-    yield from record.compare_stored("crashed, without its log", {"e1": "without-log"})
+    yield from record.compare_stored("crashed, without its log", {"e1": "without-log"}, is_restored=True)
 
 
 def check_members(programs: Programs, folder: Path) -> Iterator[str]:
@@ -136,6 +116,7 @@ def check_members(programs: Programs, folder: Path) -> Iterator[str]:
         for name in ("e2", "e3"):
             join = ["--join", Transport.url(first), "--promote", "manual"]
             cluster.start(name, *join, data=folder / f"promotions-{name}")
+        yield from cluster.compare_state_versions("promotions")
         yield from record.compare("promotions")
     yield from check_files(folder, [])
 
@@ -144,12 +125,14 @@ def check_failover(programs: Programs, folder: Path) -> Iterator[str]:
     """Yields the differences of retries after a forced site failover, and of the failback to a standby."""
     record = Receipts(programs, folder)
     # Outcomes under idempotency keys expire, so these nodes start a minute after the sample was made.
-    if clock := shifted_clock(folder, record.sample["time"] + 60 - time.time()):
+    if clock := shifted_clock(folder, record.sample["time"]):
         directories = {name: name for name in SITES}
         yield from record.compare_stored("retries", directories, settings=electing("2s"), environment=clock)
         restore = ["backup", "restore", "clear-us", "--replace-site", "--data", "restored-us", "--node", "u1"]
         record.raftctl(*restore, *addresses(PORTS["u1"]), environment=clock)
-        yield from record.compare_stored("retries, restored", {"u1": "restored-us"}, environment=clock)
+        yield from record.compare_stored(
+            "retries, restored", {"u1": "restored-us"}, environment=clock, is_restored=True
+        )
     else:
         print("failover: the retries are skipped, because they need Linux and cc")
     write_site_tokens(folder, record.sample["tokens"])
@@ -170,6 +153,7 @@ def check_data(programs: Programs, folder: Path) -> Iterator[str]:
         operator = record.sample["operator"]
         cluster.start(REPLICA, "--replica", *join, settings=ELECTING, stored_token=operator)
         wait("ready nodes", lambda: all(ask(port, "GET", "/readyz")[0] == 200 for port in cluster.ports))
+        yield from cluster.compare_state_versions("as stored", token=operator)
         for stage in ("as stored", "work goes on"):
             yield from record.compare(stage)
         write_site_tokens(folder, record.sample["tokens"])

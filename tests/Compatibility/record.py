@@ -6,10 +6,13 @@ import re
 import time
 
 from cluster import Failed, ask, wait
-from stored import differences
+from stored import differences, without
 
 # These members of an answer change by themselves.
 CHANGING = {"header", "next", "detail", "title", "traceId", "leader", "instance"}
+# These kinds of questions request pages between sites in formats that no supported site reads.
+OLD_PAGES = ("page", "deltas")
+SITE_CHANGES = {"Accept": "application/vnd.raftcluster.site-changes; format=7"}
 
 
 def write_site_tokens(folder, tokens):
@@ -31,6 +34,15 @@ def without_swept_tokens(expected, actual):
     return {**expected, "body": {**expected["body"], "items": items}}
 
 
+def as_asked_today(question):
+    """The stored state version has risen to the floor, which Cluster.compare_state_versions checks."""
+    answer = without(question.get("answer", question.get("must", {})), "stateVersion")
+    if question["path"] == "/v1/members" and "body" in answer:
+        answer["body"] = without(answer["body"], "stateVersion")
+    is_of_a_site = re.match(r"/v1/sites/\w+/changes", question["path"])
+    return question | {"answer": answer} | ({"headers": question.get("headers", {}) | SITE_CHANGES} if is_of_a_site else {})
+
+
 class Record:
     """The questions of one release, in stages."""
 
@@ -41,12 +53,14 @@ class Record:
     def compare(self, stage):
         """Yields the differences of a stage's answers."""
         age = time.time() - self.sample["time"]
-        for question in self.sample["stages"][stage]:
+        for question in map(as_asked_today, self.sample["stages"][stage]):
+            if question.get("kind") in OLD_PAGES:
+                continue
             # Lost versions, rows with a ttl and former secrets are meant to go.
             if not question.get("after", age) <= age <= question.get("lasts", age):
                 continue
             place = f"{stage}: {question['node']} {question['path'][:90]}"
-            expected = question.get("answer", question.get("must", {}))
+            expected = question["answer"]
             found, status = [], [None]
 
             def is_equal():

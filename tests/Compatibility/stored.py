@@ -29,6 +29,7 @@ def check_data(programs, folder):
         yield from differences("tables", ANSWERS["the picture"]["tables"], get(nodes["n1"], "/v1/tables?consistency=local"))
 
         cluster.elect()
+        yield from cluster.compare_state_versions("as stored")
         # After this, time changes no answer, however slow the machine is.
         wait("the end of the lease of 30 s", lambda: ask(nodes["n1"], "GET", "/v1/kv/leased%2Fshort")[0] == 404)
         yield from compare("members", get(nodes["n1"], "/v1/members")["members"])
@@ -81,6 +82,7 @@ def check_backups(programs, folder):
             yield from compare(f"{name}: the feed", feed(first, expected["oldestRevision"] + 1, expected["revision"]))
             for number in range(2, size + 1):
                 cluster.start(f"r{number}", "--join", f"http://127.0.0.1:{first}")
+            yield from cluster.compare_state_versions(name, is_restored=True)
             for port in cluster.ports:
                 wait(f"all rows on port {port}", lambda: get(port, "/v1/cluster")["revision"] >= expected["revision"])
                 yield from compare_rows(f"{name}: the picture", port, expected["revision"])
@@ -116,11 +118,11 @@ def one_row(port, path):
             "version": headers["Raft-Version"], "bytes": base64.b64encode(body).decode()}
 
 
-def pages(port, path):
-    page = get(port, f"{path}&limit=7")
+def pages(port, path, limit=7):
+    page = get(port, f"{path}&limit={limit}")
     rows = page["items"]
     while page["next"]:
-        page = get(port, f"{path}&limit=7&after={quote(page['next'])}")
+        page = get(port, f"{path}&limit={limit}&after={quote(page['next'])}")
         rows += page["items"]
     return rows
 

@@ -1,12 +1,13 @@
-"""Looks for the releases' commands, options, exit codes, defaults, routes and metrics. More of each is fine."""
+"""Lists the commands, options, exit codes, defaults, routes and metrics of a build."""
 import contextlib
 import json
 import re
 import socket
 
 import openapi
-from cluster import ADMIN_TOKEN, PORTS, RELEASES, ROOT, Cluster, Failed, Transport, addresses, ask, get, run, wait
+from cluster import ADMIN_TOKEN, NEWEST, PORTS, RELEASES, ROOT, Cluster, Failed, Transport, addresses, ask, get, run, wait
 from editor import Editor
+from permitted import is_permitted
 
 # Some series appear with the first request of their kind.
 REQUESTS = [
@@ -34,16 +35,14 @@ REQUESTS = [
 ]
 
 
-def check_commands(programs, folder):
-    """Yields the lines of the releases that the command lines lack."""
-    yield from missing("raftctl", [*commands(programs.raftctl), *completions(programs.raftctl)])
-    yield from missing("node", node_options(programs.node))
-    yield from missing("chaos", chaos_options(programs))
-    yield from missing("exit-codes", exit_codes(programs, folder))
+def list_commands(programs, folder):
+    return {"raftctl": [*commands(programs.raftctl), *completions(programs.raftctl)],
+            "node": list(node_options(programs.node)),
+            "chaos": chaos_options(programs),
+            "exit-codes": list(exit_codes(programs, folder))}
 
 
-def check_api(programs, folder):
-    """Yields the lines of the releases that a running cluster lacks."""
+def list_api(programs, folder):
     with Cluster(programs, folder) as cluster:
         site_tokens = folder / "site-tokens"
         site_tokens.write_text(f"eu {ADMIN_TOKEN}\nus {ADMIN_TOKEN}\n")
@@ -52,8 +51,8 @@ def check_api(programs, folder):
         eu = cluster.start_without_leader(3, "--site", "eu", *archive, *options).values()
         cluster.elect()
         us = cluster.start("n4", "--site", "us", *options)
-        yield from missing("http", openapi.promises(get(cluster.ports[0], "/openapi.json")))
-        yield from missing("etcd", etcd_paths(cluster.ports[0]))
+        lists = {"http": openapi.promises(get(cluster.ports[0], "/openapi.json")),
+                 "etcd": list(etcd_paths(cluster.ports[0]))}
 
         for port, name, other in ((cluster.ports[0], "us", us), (us, "eu", cluster.ports[0])):
             link = json.dumps({"urls": [Transport.url(other)]})
@@ -67,16 +66,16 @@ def check_api(programs, folder):
 
         def has_all_metrics():
             seen.update(*map(metrics, cluster.ports))
-            return not missing("metrics", seen)
+            return all(is_permitted("api", line) for line in missing("metrics", seen))
 
         with Editor(cluster.ports[0], "/v1/documents/notes/a") as editor, contextlib.suppress(Failed):
             editor.texts()
             wait("all metrics", has_all_metrics)
-        yield from missing("metrics", seen)
+        return lists | {"metrics": seen}
 
 
-def check_settings(programs, folder):
-    """Yields the defaults of the releases that a node lacks, without a profile and with one."""
+def list_settings(programs, folder):
+    """Lists a node's defaults, without a profile and with one."""
     found = []
     for profile in ("none", "production"):
         with Cluster(programs, folder / profile) as cluster:
@@ -84,7 +83,7 @@ def check_settings(programs, folder):
             report = wait("the settings", lambda: (node := get(port, "/v1/node"))["settings"] and node)
             values = report["options"] | {one["name"]: one["value"] for one in report["settings"]}
             found += [f"with --profile {profile}, {name} is {value}" for name, value in values.items()]
-    return missing("settings", found)
+    return {"settings": found}
 
 
 def exceed_a_limit(port):
@@ -95,21 +94,19 @@ def exceed_a_limit(port):
 
 def etcd_paths(port):
     """A body that is no JSON does nothing, and tells whether the path is known."""
-    for line in [line for _, line in released("etcd")]:
+    for line in released("etcd"):
         method, path = line.split()
         if ask(port, method, path, "no JSON" if method == "POST" else None)[0] not in (404, 405, 501):
             yield line
 
 
 def released(kind):
-    for version, folder in RELEASES.items():
-        if (file := folder / f"{kind}.txt").exists():
-            yield from ((version, line) for line in file.read_text(encoding="utf-8").splitlines())
+    return (RELEASES[NEWEST] / f"{kind}.txt").read_text(encoding="utf-8").splitlines()
 
 
 def missing(kind, present):
     present = set(present)
-    return [f"missing of {version}/{kind}.txt: {line}" for version, line in released(kind) if line not in present]
+    return [f"{kind}.txt | missing: {line}" for line in released(kind) if line not in present]
 
 
 def commands(raftctl, *words):
@@ -134,7 +131,7 @@ def completions(raftctl):
 
 def node_options(node):
     for words in ([], ["log"], ["health"], ["backup"], ["recover"], ["openapi"]):
-        name, done = " ".join(["raftcluster-node", *words]), run(node, *words, "--help")
+        name, done = " ".join(["raftcluster-node", *words]), run(node, *words, "--help", *([] if words else ["all"]))
         if done.returncode == 0:
             yield name
             for pattern in (r"^  (--[a-z][\w-]*(?: [A-Z][\w:]*)?)  ", r"\[(--[a-z][\w-]*(?: [A-Z]+)?)\]"):

@@ -27,11 +27,11 @@ class Timelines(Archives):
     def __init__(self, programs: Programs, folder: Path, release: Path = RELEASES["0.5.0"]) -> None:
         super().__init__(programs, folder, release)
         # The checks' own --wait is longer than the sample's.
-        for options in self.sample["options"].values():
+        for options in self.sample.get("options", {}).values():
             del options[options.index("--wait") : options.index("--wait") + 2]
 
     def answer(self, question: dict[str, Any]) -> Any:
-        port, path, kind = PORTS[question["node"]][0], question["path"], question.get("kind")
+        port, path, kind = self.ports[question["node"]][0], question["path"], question.get("kind")
         if kind == "keys":
             status, headers, content = ask(
                 port, "GET", path, None, {"Accept": "application/json"} | question.get("headers", {})
@@ -51,21 +51,7 @@ class Timelines(Archives):
         if kind == "generated":
             generated = json.loads(ask(port, "POST", path, "{}")[2]).get(question["member"], 0)
             return {"higher": question["above"] < int(generated) < 2**53}
-        if kind == "page":
-            form, head = page_head(port, path, 4)
-            return {
-                "format": form,
-                "before": head.get("before"),
-                "returns": question["origin"] in json.dumps(head.get("returns")),
-            }
         return super().answer(question)
-
-
-def page_head(port: int, path: str, form: int) -> tuple[int, Any]:
-    """Requests changes as a site that reads this format does. Returns the format and the head of the page."""
-    accept = f"application/vnd.raftcluster.site-changes; format={form}; deltas=1; echo=1"
-    page = ask(port, "GET", path, headers={"Accept": accept})[2]
-    return page[0], json.loads(page[5 : 5 + int.from_bytes(page[1:5], "little")]) if page[0] == form else {}
 
 
 def check_builds(record: Timelines) -> Iterator[str]:
@@ -75,6 +61,7 @@ def check_builds(record: Timelines) -> Iterator[str]:
         yield from record.compare("building")
         cluster.start("e2", data=record.folder / "building-e2", settings=ELECTING)
         wait("a leader", lambda: get(PORTS["e2"][0], "/v1/kv?limit=1"))
+        yield from cluster.compare_state_versions("built")
         yield from record.compare("built")
 
 
@@ -92,6 +79,7 @@ def check_data(programs: Programs, folder: Path) -> Iterator[str]:
             yield from differences(f"the stop before '{stage}'", {"u1": 0}, cluster.stop("u1"))
             cluster.start("u1", "--site-tokens", folder / "u-tokens", data=folder / data)
             wait("a leader", lambda: get(PORTS["u1"][0], "/v1/kv?limit=1"))
+            yield from cluster.compare_state_versions(stage)
             yield from record.compare(stage)
         wait_for_archive(PORTS["e2"][0])
         yield from differences("clean stops", dict.fromkeys(PORTS, 0), cluster.stop())

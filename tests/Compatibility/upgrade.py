@@ -1,19 +1,22 @@
-"""Upgrades a cluster of the older program under load, with TLS and tokens, takes it back, and upgrades it for good."""
+"""Upgrades two sites of the last release under load, with TLS and tokens, takes them back, and upgrades them for good."""
 import contextlib
 import http.client
 import itertools
 import json
-import ssl
 import threading
 
-from cluster import ADMIN_TOKEN, PORTS, TIMEOUT, Cluster, Failed, Transport, ask, get, members, wait
+from cluster import ADMIN_TOKEN, NEWEST, PORTS, Cluster, Failed, Transport, ask, get, members, wait
+from stored import pages
 
-NODES = ["n1", "n2", "n3"]
-HTTP_PORTS = [ports[0] for ports in PORTS[:len(NODES)]]
+SITES = {"eu": ["n1", "n2", "n3"], "us": ["n4"]}
+NODES = {name: http for name, (http, _) in zip(itertools.chain(*SITES.values()), PORTS)}
+HTTP_PORTS = [NODES[name] for name in SITES["eu"]]
+SHARED = "/v1/tables/shared"
+SHARED_DEFINITION = '{"sites":["eu","us"],"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}'
 WRITERS = 6
 WRITES_BETWEEN_RESTARTS = 300
 JSON = {"Content-Type": "application/json"}
-# A service may send each of these at every start. None may close the way back to a release that accepts it.
+# A service may send each of these at every start. None may rule out a rollback.
 REQUESTS = [
     ("PUT", "/v1/tables/plain", '{"columns":[{"name":"n","type":"number"}]}'),
     ("PUT", "/v1/tables/copied", '{"leaderless":{"n":3}}'),
@@ -69,15 +72,11 @@ class Tokens:
         self.create(revoked=True)
 
 
-class Load:
-    """Each writer overwrites a row of its own with rising numbers, through all nodes, and repeats a write until it is acknowledged."""
+class Writers:
+    """Threads that write until the `with` block is left."""
 
-    def __init__(self, authorization):
-        self.authorization, self.denials = authorization, set()
-        self.acknowledged, self.rows, self.connections = [], [], {}
-        self.ended = threading.Event()
-        self.threads = [threading.Thread(target=self.write, args=[f"writer-{number}"]) for number in range(WRITERS)]
-        self.threads.append(threading.Thread(target=self.insert))
+    def __init__(self, threads):
+        self.threads, self.ended = threads, threading.Event()
 
     def __enter__(self):
         for thread in self.threads:
@@ -88,6 +87,16 @@ class Load:
         self.ended.set()
         for thread in self.threads:
             thread.join()
+
+
+class Load(Writers):
+    """Each writer overwrites a row of its own with rising numbers, through all nodes, and repeats a write until it is acknowledged."""
+
+    def __init__(self, authorization):
+        self.authorization, self.denials = authorization, set()
+        self.acknowledged, self.rows, self.connections = [], [], {}
+        writers = [threading.Thread(target=self.write, args=[f"writer-{number}"]) for number in range(WRITERS)]
+        super().__init__([*writers, threading.Thread(target=self.insert)])
 
     def write(self, key):
         number = 1
@@ -104,7 +113,7 @@ class Load:
                 self.denials.add(f"the writers' token got {status} at port {port}")
 
     def insert(self):
-        """Writes new rows without a leader, where the release has such tables."""
+        """Writes new rows of a leaderless table."""
         for number, port in enumerate(itertools.cycle(HTTP_PORTS)):
             if self.ended.wait(0.1):
                 return
@@ -125,74 +134,175 @@ class Load:
         wait("writes", lambda: len(self.acknowledged) >= enough)
 
 
+class SharedLoad(Writers):
+    """Each site inserts rows into a shared table, and adds to one sum, in a transaction that it never repeats."""
+
+    def __init__(self):
+        self.acknowledged = {site: [] for site in SITES}
+        super().__init__([threading.Thread(target=self.write, args=[site]) for site in SITES])
+
+    def write(self, site):
+        for number, port in enumerate(itertools.cycle(ports_of(site))):
+            if self.ended.wait(0.05):
+                return
+            key = f"{site}-{number}"
+            steps = [{"op": "put", "table": "shared", "key": key, "value": {"n": number}},
+                     {"op": "add", "table": "shared", "key": "total", "column": "n", "by": 1}]
+            with contextlib.suppress(OSError, http.client.HTTPException):
+                if ask(port, "POST", "/v1/txn", json.dumps({"then": steps}), JSON)[0] == 200:
+                    self.acknowledged[site].append(key)
+
+    def go_on(self):
+        """Waits until a new row of each site has reached the other."""
+        for site, other in itertools.permutations(SITES):
+            keys, count = self.acknowledged[site], len(self.acknowledged[site])
+            wait(f"a shared write at {site}", lambda: len(keys) > count)
+            wait(f"a row of {site} at {other}", lambda: get(ports_of(other)[0], f"{SHARED}/rows/{keys[count]}"))
+
+    def check(self):
+        def rows(site):
+            return {row["key"]: row["value"]["n"] for row in pages(ports_of(site)[0], f"{SHARED}/rows?consistency=local", 1000)}
+
+        found = wait("equal shared rows", lambda: (found := rows("eu")) == rows("us") and found)
+        for key in itertools.chain(*self.acknowledged.values()):
+            if found.get(key) != int(key.partition("-")[2]):
+                yield f"the acknowledged shared row {key} is {found.get(key)}"
+        if (total := found.pop("total")) != len(found):
+            yield f"the shared sum is {total} after {len(found)} additions"
+
+
+class Sites:
+    """The nodes of both sites, which have TLS and one CA."""
+
+    def __init__(self, cluster):
+        self.cluster, self.certificates = cluster, cluster.folder / "certs"
+        cluster.raftctl("cert", "ca", "--folder", self.certificates)
+        for name in NODES:
+            cluster.raftctl("cert", "node", name, "127.0.0.1", "--folder", self.certificates)
+        (cluster.folder / "site-tokens").write_text("".join(f"{site} {ADMIN_TOKEN}\n" for site in SITES))
+
+    def start(self, name, program):
+        site = ["--site", "eu", "--members", members(len(SITES["eu"]))] if name in SITES["eu"] else ["--site", "us"]
+        tls = ["--tls-cert", self.certificates / f"{name}.crt", "--tls-key", self.certificates / f"{name}.key",
+               "--tls-ca", self.certificates / "ca.crt"]
+        self.cluster.start(name, *site, *tls, "--site-tokens", self.cluster.folder / "site-tokens",
+                           program=program, settings=["--keep-history", "forever"])
+
+    def stop(self, *names):
+        if any((codes := self.cluster.stop(*names)).values()):
+            raise Failed(f"the nodes stopped with {codes}")
+
+    def link(self):
+        for site, other in itertools.permutations(SITES):
+            urls = json.dumps({"urls": list(map(Transport.url, ports_of(other)))})
+            wait("a link", lambda: ask(ports_of(site)[0], "PUT", f"/v1/sites/{other}", urls, JSON)[0] < 300)
+        wait("a shared table", lambda: ask(HTTP_PORTS[0], "PUT", SHARED, SHARED_DEFINITION, JSON)[0] < 300)
+        wait("the shared table at us", lambda: get(NODES["n4"], SHARED))
+
+    def check_refusal(self, site, older, when):
+        """The stopped nodes of a site must refuse to start with the older program, and then start with today's."""
+        for name in SITES[site]:
+            with contextlib.suppress(Failed):
+                self.start(name, older)
+            if (code := self.cluster.processes[name].poll()) != 3:
+                yield f"{NEWEST} did not refuse the directory of {name} with exit code 3 {when}: exit code {code}"
+                self.cluster.kill(name)
+        for name in SITES[site]:
+            self.start(name, self.cluster.programs.node)
+        wait_until_ready(*SITES[site])
+
+    def check_no_way_back(self, site, older):
+        """The first kill comes before any clean stop, so the store need not have the new state version yet."""
+        port, path = ports_of(site)[0], "/v1/tokens/last"
+        secret = wait(path, lambda: json.loads(ask(port, "PUT", path, '{"role":"read"}', JSON)[2]).get("token"))
+        for when, expected in (("after a token was created", 404), ("after a token was revoked", 401)):
+            if expected == 401:
+                send(("DELETE", path, None), port)
+            self.cluster.kill(*SITES[site])
+            yield from self.check_refusal(site, older, f"when killed {when}")
+            status = send(("GET", "/v1/kv/absent", None), port, {"Authorization": f"Bearer {secret}"})
+            if status != expected:
+                yield f"the token got {status} instead of {expected} at {site}, which was killed {when}"
+        self.stop(*SITES[site])
+        yield from self.check_refusal(site, older, "after a clean stop")
+
+
 def check(programs, folder, older):
     with Cluster(programs, folder) as cluster:
-        certificates = folder / "certs"
-        cluster.raftctl("cert", "ca", "--folder", certificates)
-        for name in NODES:
-            cluster.raftctl("cert", "node", name, "127.0.0.1", "--folder", certificates)
-        Transport.context = ssl.create_default_context(cafile=certificates / "ca.crt")
+        sites = Sites(cluster)
+        with Transport.secured(sites.certificates / "ca.crt"):
+            yield from roll(sites, older, programs.node)
 
-        def start(name, program):
-            tls = ["--tls-cert", certificates / f"{name}.crt", "--tls-key", certificates / f"{name}.key",
-                   "--tls-ca", certificates / "ca.crt"]
-            cluster.start(name, "--members", members(len(NODES)), *tls,
-                          program=program, settings=["--keep-history", "forever"])
 
-        def stop(name):
-            cluster.processes[name].terminate()
-            if cluster.processes[name].wait(TIMEOUT) != 0:
-                raise Failed(f"{name} stopped with {cluster.processes[name].returncode}")
-
-        for name in NODES:
-            start(name, older)
-        tokens = Tokens()
-        with Load(tokens.create()) as load:
+def roll(sites, older, newer):
+    for name in NODES:
+        sites.start(name, older)
+    tokens = Tokens()
+    sites.link()
+    with Load(tokens.create()) as load, SharedLoad() as shared:
+        def go_on(when):
             load.go_on()
-            features = features_of_the_cluster()
-            tokens.add()
-            version = state_version()
-            for program, name in itertools.product([programs.node, older, programs.node], NODES):
-                stop(name)
-                start(name, program)
-                wait(f"{name} to be ready", lambda: ask(HTTP_PORTS[NODES.index(name)], "GET", "/readyz")[0] == 200)
-                load.go_on()
-                yield from use(features, f"after the restart of {name}")
-                # By then all nodes run the same program.
-                if name == NODES[-1]:
-                    tokens.add()
-                yield from tokens.check(f"after the restart of {name}")
-                if state_version() != version:
-                    yield f"the state version rose from {version} to {state_version()} after the restart of {name}"
-            wait("the end of the upgrade", lambda: ask(HTTP_PORTS[0], "POST", "/v1/cluster/upgrade")[0] == 200)
-            load.go_on()
-            yield from use(features, "after the upgrade")
-            tokens.add()
-            yield from tokens.check("after the upgrade")
+            shared.go_on()
+            yield from use_features(when)
+            yield from tokens.check(when)
 
-        yield from load.denials
-        wait("equal states", lambda: len({get(port, "/v1/cluster")["stateHash"] for port in HTTP_PORTS}) == 1)
-        for (key, number, answer), port in itertools.product(load.acknowledged, HTTP_PORTS):
-            value = load.read(port, f"/v1/kv/{key}?rev={answer['revision']}&consistency=local")
-            if answer["version"] != number or value != str(number).encode():
-                yield f"write {number} of {key} was answered {answer}, and port {port} shows {value[:200]}"
-        for path in load.rows:
-            if wait("a replica", lambda: (status := ask(HTTP_PORTS[0], "GET", path)[0]) < 500 and status) != 200:
-                yield f"the acknowledged row {path} is gone"
-        print(f"upgrade: {len(load.acknowledged)} acknowledged writes were read on each node, "
-              f"and {len(load.rows)} rows without a leader; {len(features)} requests were repeated after each restart")
+        tokens.add()
+        yield from go_on("before the upgrade")
+        version = max(state_versions())
+        # us follows eu, so each site meets the other with the older program and with the newer one.
+        for program, name in itertools.product([newer, older, newer], NODES):
+            sites.stop(name)
+            sites.start(name, program)
+            wait_until_ready(name)
+            # By then all nodes of eu run the same program.
+            if name == SITES["eu"][-1]:
+                tokens.add()
+            yield from go_on(when := f"after the restart of {name} with {program}")
+            if state_versions() != {version}:
+                yield f"the state versions are {state_versions()} instead of {version} {when}"
+        if finish("eu") <= version:
+            yield f"the state version is still {version} after the upgrade"
+        tokens.add()
+        yield from go_on("after the upgrade of eu")
 
-        stop("n1")
-        try:
-            start("n1", older)
-        except Failed:
-            pass
-        if cluster.processes["n1"].returncode != 3:
-            yield "the older program did not refuse the newer formats with exit code 3"
+    yield from load.denials
+    yield from sites.check_no_way_back("eu", older)
+    finish("us")
+    yield from sites.check_no_way_back("us", older)
+
+    yield from tokens.check("at the end")
+    yield from shared.check()
+    wait("equal states", lambda: len({get(port, "/v1/cluster")["stateHash"] for port in HTTP_PORTS}) == 1)
+    for (key, number, answer), port in itertools.product(load.acknowledged, HTTP_PORTS):
+        value = load.read(port, f"/v1/kv/{key}?rev={answer['revision']}&consistency=local")
+        if answer["version"] != number or value != str(number).encode():
+            yield f"write {number} of {key} was answered {answer}, and port {port} shows {value[:200]}"
+    for path in load.rows:
+        if wait("a replica", lambda: (status := ask(HTTP_PORTS[0], "GET", path)[0]) < 500 and status) != 200:
+            yield f"the acknowledged row {path} is gone"
+    print(f"upgrade: {len(load.acknowledged)} acknowledged writes were read on each node of eu, {len(load.rows)} "
+          f"leaderless rows, and {sum(map(len, shared.acknowledged.values()))} shared rows at both sites")
 
 
-def state_version():
-    return max(get(port, "/v1/cluster")["stateVersion"] for port in HTTP_PORTS)
+def ports_of(site):
+    return [NODES[name] for name in SITES[site]]
+
+
+def wait_until_ready(*names):
+    wait(f"{', '.join(names)} to be ready", lambda: all(ask(NODES[name], "GET", "/readyz")[0] == 200 for name in names))
+
+
+def state_versions():
+    return {get(port, "/v1/cluster")["stateVersion"] for port in NODES.values()}
+
+
+def finish(site):
+    """Finishes a site's upgrade, and returns its state version once each node has its newest."""
+    ports = ports_of(site)
+    wait(f"the end of the upgrade of {site}", lambda: ask(ports[0], "POST", "/v1/cluster/upgrade")[0] == 200)
+    newest = get(ports[0], "/v1/cluster")["ownStateVersion"]
+    wait(f"state version {newest}", lambda: all(get(port, "/v1/cluster")["stateVersion"] == newest for port in ports))
+    return newest
 
 
 def send(request, port=HTTP_PORTS[0], headers=JSON):
@@ -200,12 +310,7 @@ def send(request, port=HTTP_PORTS[0], headers=JSON):
     return wait(request[1], lambda: (status := ask(port, *request, headers)[0]) not in (429, 503, 504) and status)
 
 
-def features_of_the_cluster():
-    """The requests that the older release accepts."""
-    return [request for request in REQUESTS if send(request) < 300]
-
-
-def use(features, when):
-    for request in features:
+def use_features(when):
+    for request in REQUESTS:
         if (status := send(request)) >= 300:
             yield f"{request[0]} {request[1]} was answered {status} {when}"

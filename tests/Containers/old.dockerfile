@@ -1,3 +1,3 @@
-# The image with the node of an earlier release, which is the build context.
+# The image with the node of the last release, which is the build context.
 FROM localhost/raftcluster-node:test
 COPY . /usr/local/lib/raftcluster/

@@ -1,12 +1,11 @@
-"""Membership changes and the end of an upgrade. Each scene starts the nodes of a cluster of its own."""
+"""Membership changes. Each scene starts the nodes of a cluster of its own."""
 
 from collections.abc import Iterator
 
 from cluster import Transport
 
-from .columns import MIGRATIONS
 from .steps import MEMBERS, NODES, Scene, Step, command, request, start, stop
-from .subjects import KEYS, PEOPLE, TABLE
+from .subjects import KEYS
 
 ADDRESSES = {name: {"url": Transport.url(http), "peer": f"127.0.0.1:{peer}"} for name, (http, peer) in NODES.items()}
 
@@ -75,12 +74,3 @@ def scenes() -> Iterator[Scene]:
         "a read replica joins and leaves",
         listed(join("n2", "--replica"), request("PATCH /v1/members/n2", {"role": "voter"}, only=[]), stop("n2")),
     )
-    migrations = [step for steps in MIGRATIONS.values() for step in (*steps, request(f"DELETE {TABLE}"))]
-    version = request("GET /v1/cluster", only=["stateVersion"])
-    held = [start("n1", "--state-version 7"), KEYS]
-    ensure = request(f"POST {TABLE}/ensure", {})
-    yield (
-        "column changes before and after upgrade finish",
-        [*held, stop("n1"), start("n1"), *migrations, version, command("upgrade finish"), *migrations],
-    )
-    yield "ensure during an upgrade", [*held, *PEOPLE, stop("n1"), start("n1"), version, ensure]

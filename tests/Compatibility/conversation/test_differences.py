@@ -1,4 +1,4 @@
-"""Shows that neither the masks nor the file of permitted differences can hide a break."""
+"""Shows that the masks can't hide a break."""
 
 import unittest
 from email.message import Message
@@ -6,11 +6,7 @@ from email.message import Message
 from stored import differences
 
 from .answers import of_response
-from .recording import unexplained
 from .steps import request
-
-FOUND = "a queue | 6. POST /take?w=[1] | status is 403 instead of 200"
-LINE = "  a queue | 6. … | status is 403 instead of 200"
 
 
 def differs(path: str, *bodies: str) -> bool:
@@ -29,15 +25,3 @@ class DifferenceTests(unittest.TestCase):
         for row in ('{"title":1.10,"new":1}', '{"title":1.1}', '{"title":"1.10"}'):
             self.assertTrue(differs("/v1/tables/t/rows/a", '{"title":1.10}', row))
             self.assertTrue(differs("/v1/tables/t/rows", '{"value":{"title":1.10}}', f'{{"value":{row}}}'))
-
-    def test_line_permits_only_its_own_difference(self) -> None:
-        other = FOUND.replace("403", "500")
-        self.assertEqual([other], list(unexplained([FOUND, other], f"security hole: theft\r\n{LINE}\r\n")))
-
-    def test_line_without_a_reason_permits_nothing(self) -> None:
-        for above in ("", "nicer: this way", "wrong result: ", "wrong result: a\n", "wrong result: a\nnicer: b"):
-            self.assertIn(FOUND, list(unexplained([FOUND], f"{above}\n{LINE}")))
-
-    def test_line_that_permits_nothing_is_reported(self) -> None:
-        [report] = unexplained([], f"wrong result: a\n{LINE}")
-        self.assertIn("is gone", report)

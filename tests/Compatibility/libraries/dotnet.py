@@ -1,4 +1,4 @@
-"""Compiles a release's tests of the .NET packages against the built assemblies of another checkout, and runs them.
+"""Compiles the last release's tests of the .NET packages against a checkout's built assemblies, and runs them.
 
 The fixtures of tests/Support are the checkout's, so the tests get its node in their own process.
 """
@@ -7,7 +7,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from cluster import Failed
+from cluster import NEWEST, Failed
 from history import PASS, Results, each, extract, failures, run_xunit
 
 TESTS, ASSEMBLY = "tests/Clients", "RaftCluster.Tests.Clients"
@@ -38,10 +38,10 @@ MAIN = """using Xunit.Runner.Common;
 return await Xunit.Runner.InProc.SystemConsole.ConsoleRunner.Run(args);"""
 
 
-def build(release: str, checkout: Path, tree: Path, left_out: list[str]) -> None:
+def build(checkout: Path, tree: Path, left_out: list[str]) -> None:
     """Other files may need one that is left out, so the checkout's version takes its place."""
     project = tree / TESTS
-    extract(release, tree, "RaftCluster.sln", *SOURCES)
+    extract(tree, "RaftCluster.sln", *SOURCES)
     for file in (name for name in left_out if name.endswith(".cs")):
         (project / file).unlink()
         if (checkout / TESTS / file).exists():
@@ -50,7 +50,7 @@ def build(release: str, checkout: Path, tree: Path, left_out: list[str]) -> None
     (project / "Main.cs").write_text(MAIN)
     command = ["dotnet", "build", "-c", "Release", "-o", "out", "-v", "q", "-clp:ErrorsOnly;NoSummary"]
     if (done := subprocess.run(command, cwd=project, stdout=subprocess.PIPE, text=True)).returncode:
-        raise Failed(f"the tests of {release} no longer compile:\n{done.stdout.replace(f'{project}/', '')}")
+        raise Failed(f"the tests of {NEWEST} no longer compile:\n{done.stdout.replace(f'{project}/', '')}")
     (tree / BUILT).mkdir(parents=True)
     for name in (ASSEMBLY, f"{ASSEMBLY}.dll", f"{ASSEMBLY}.pdb"):
         shutil.copy(project / "out" / name, tree / BUILT)

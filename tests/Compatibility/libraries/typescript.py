@@ -1,4 +1,4 @@
-"""Runs a release's tests of the TypeScript package against the package of another checkout."""
+"""Runs the last release's tests of the TypeScript package against the package of another checkout."""
 
 import shutil
 import subprocess
@@ -11,13 +11,13 @@ from history import PASS, SKIP, Results, extract, unavailable
 PACKAGE = "clients/typescript"
 
 
-def build(release: str, checkout: Path, tree: Path) -> None:
+def build(checkout: Path, tree: Path) -> None:
     """Fills `tree` with the release's tests and manual, and with the checkout's package, nodes and samples."""
     modules, package = ROOT / PACKAGE / "node_modules", tree / PACKAGE
     if not shutil.which("npm") or not (modules / "typescript").exists():
         unavailable(f"The tests need Node.js and their packages: run 'npm ci' in {PACKAGE}.")
     shutil.copytree(checkout / PACKAGE, package, ignore=shutil.ignore_patterns("node_modules", "dist", "test"))
-    extract(release, tree, f"{PACKAGE}/test", "docs")
+    extract(tree, f"{PACKAGE}/test", "docs")
     (package / "node_modules").symlink_to(modules)
     for name in ("src", "samples"):
         (tree / name).symlink_to(checkout / name)

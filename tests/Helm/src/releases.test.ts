@@ -188,10 +188,10 @@ test('the API server accepts the objects and pods of every optional value', asyn
   await release.createPod('issuers', hook.spec.template)
 })
 
-test('deploy/kubernetes applies over the manifests of 0.3.0, and Helm can adopt it', async () => {
+test('deploy/kubernetes applies over the manifests of 0.8.0, and Helm can adopt it', async () => {
   const release = await Release.prepare('manifests')
   const read = (...path: string[]) => parse(readFileSync(join(root, ...path), 'utf8'))
-  const old = read('tests/Helm/manifests-0.3.0.yaml')
+  const old = read('tests/Helm/manifests-0.8.0.yaml')
   const current = readdirSync(join(root, 'deploy/kubernetes'))
     .filter(file => file.endsWith('.yaml') && file !== 'kustomization.yaml')
     .flatMap(file => read('deploy/kubernetes', file))
@@ -199,7 +199,7 @@ test('deploy/kubernetes applies over the manifests of 0.3.0, and Helm can adopt 
   assert.ok(current.every(object => object.kind !== 'Secret'))
   for (const { kind, metadata } of old) find(current, kind, metadata.name)
 
-  // Old and new pods run together, and a pod of 0.3.0 that restarts reads the new ConfigMap.
+  // Old and new pods run together, and a pod of 0.8.0 that restarts reads the new ConfigMap.
   assert.deepEqual(find(current, 'ConfigMap').data, find(old, 'ConfigMap').data)
   for (const name of ['RAFT_HTTP', 'RAFT_PEER', 'RAFT_MEMBERS', 'RAFT_JOIN']) {
     assert.equal(variable(find(current, 'StatefulSet'), name), variable(find(old, 'StatefulSet'), name))

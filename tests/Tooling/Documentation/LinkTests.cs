@@ -62,26 +62,6 @@ public sealed partial class LinkTests
         Assert.All(named, name => Assert.NotEmpty(Page.Read(name.Page).Text));
     }
 
-    [Fact]
-    public void Every_page_of_an_earlier_release_is_at_its_path_or_among_the_old_paths()
-    {
-        var paths = Directory
-            .EnumerateFiles(
-                Path.Combine(Repository.Root, "tests/Compatibility"),
-                "pages.txt",
-                SearchOption.AllDirectories
-            )
-            .SelectMany(File.ReadLines)
-            .ToList();
-
-        Assert.NotEmpty(paths);
-        var oldPaths = Page.Read("docs/reference/old-paths.md").Text;
-        Assert.All(
-            paths.Where(path => !File.Exists(Path.Combine(Repository.Root, path))),
-            path => Assert.Contains($"[{path["docs/".Length..]}](", oldPaths, StringComparison.Ordinal)
-        );
-    }
-
     private static bool IsThere(Page page, string target)
     {
         var (path, heading) = target.Split('#', 2) is [var before, var behind] ? (before, behind) : (target, null);
