@@ -25,23 +25,16 @@ internal static class HeaderNames
     public const string W = "Raft-W";
     public const string Wait = "Raft-Wait";
 
-    /// <summary>
-    /// The cluster that a request is meant for. It lacks the prefix, because earlier releases reject unknown headers
-    /// that have it.
-    /// </summary>
+    /// <summary>The cluster that a request is meant for.</summary>
     public const string Incarnation = "RaftCluster-Incarnation";
 
-    /// <summary>
-    /// The only incarnation that may apply a hedged write. It has the prefix, so that releases which can't check it
-    /// reject the write.
-    /// </summary>
+    /// <summary>The only incarnation that may apply a hedged write.</summary>
     public const string Hedge = "Raft-Hedge";
 
     // Headers of responses.
     public const string Conflicts = "Raft-Conflicts";
     public const string Context = "Raft-Context";
     public const string Covers = "Raft-Covers";
-    public const string StateVersionRaised = "Raft-State-Version-Raised";
 
     /// <summary>The revision of a deleted or expired row's tombstone, in a table without a leader.</summary>
     public const string Tombstone = "Raft-Tombstone";
@@ -65,9 +58,7 @@ internal static class HeaderNames
     /// <summary>Between nodes: the node that forwarded a request. The receiver rejects it unless it leads.</summary>
     public const string ForwardedBy = "Raft-Forwarded-By";
 
-    /// <summary>
-    /// Between nodes: the id, term and deadline of a forwarded write. Without the prefix, earlier releases ignore it.
-    /// </summary>
+    /// <summary>Between nodes: the id, term and deadline of a forwarded write.</summary>
     public const string Attempt = "RaftCluster-Attempt";
 
     /// <summary>

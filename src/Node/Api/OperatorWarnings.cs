@@ -3,9 +3,7 @@ namespace RaftCluster.Node.Api;
 /// <summary>Warnings that the leader logs about requests whose effects an operator must know of.</summary>
 internal static partial class OperatorWarnings
 {
-    /// <summary>
-    /// Logs the warning about a table's definition, because older clients do not display the one in the response.
-    /// </summary>
+    /// <summary>Repeats the warning in a response for the operator, because a program may discard it.</summary>
     [LoggerMessage(34, LogLevel.Warning, "the table {Table} was defined: {Warning}")]
     public static partial void Defined(ILogger logger, string table, string warning);
 

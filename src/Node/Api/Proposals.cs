@@ -93,12 +93,6 @@ internal static class Proposals
                 request.AbortIfDeposed();
             }
 
-            // Some member can't apply the entry's format. Prepare it again in an older one, if there is one.
-            if (proposal is Proposal.TooNew && change.TryUseOlderFormat())
-            {
-                continue;
-            }
-
             // A disk is too full. As above, a retry still gets the outcome that is stored under its key.
             if (
                 proposal is Proposal.NoSpace

@@ -188,9 +188,8 @@ internal abstract partial class RequestContext : IRowMeter
         return deadline;
     }
 
-    /// <summary>Captures the time and the state version that a write through the log is built with.</summary>
-    public DefaultsContext CaptureMoment() =>
-        new(Node.Consensus.Clock.GetUtcNow()) { StateVersion = Node.Consensus.StateVersion };
+    /// <summary>Captures the time that a write through the log is built with.</summary>
+    public DefaultsContext CaptureMoment() => new(Node.Consensus.Clock.GetUtcNow());
 
     private async ValueTask<bool> DelayAsync(TimeSpan debt)
     {

@@ -10,9 +10,8 @@ namespace RaftCluster.Node.Api;
 /// <see cref="RequestContext.Variant"/>.
 /// </summary>
 /// <remarks>
-/// From state version 9, the variant is part of the hash. Below it, a retry can reach a leader of an earlier release,
-/// which would reject another hash although the write was applied. There the variant is stored afterwards, under a
-/// second key, and a success without that record is replayed.
+/// The variant is part of the hash. But an outcome that was stored below state version 9 has the hash without it. Its
+/// variant is under a second key, and a success without that record is replayed.
 /// </remarks>
 internal static class RequestVariants
 {
@@ -21,7 +20,7 @@ internal static class RequestVariants
 
     /// <summary>The key under which a request's outcome is stored; null when it has none.</summary>
     public static IdempotencyOptions? OutcomeKeyOf(RequestContext request, ReadOnlySpan<byte> body) =>
-        request.Options.IdempotencyKey is null ? null : OutcomeKeyOf(request, body, HashesVariants(request));
+        request.Options.IdempotencyKey is null ? null : OutcomeKeyOf(request, body, withVariant: true);
 
     /// <summary>Runs a write that has a variant, on the leader.</summary>
     public static async ValueTask<Decision> DecideAsync(
@@ -31,33 +30,19 @@ internal static class RequestVariants
         Deadline deadline
     )
     {
-        var isHashed = HashesVariants(request);
-        var decision = await write.DecideAsync(request, OutcomeKeyOf(request, body.Span, isHashed), deadline);
-        if (decision.Proposal is not Proposal.Done { Outcome: not Outcome.Replayed } done)
+        var decision = await write.DecideAsync(request, OutcomeKeyOf(request, body.Span), deadline);
+        if (decision.Proposal is not Proposal.Done { Outcome: Outcome.KeyReused })
         {
             return decision;
         }
 
-        if (done.Outcome is Outcome.KeyReused)
-        {
-            // The state version may have changed since the first attempt.
-            var other = OutcomeKeyOf(request, body.Span, !isHashed);
-            var earlier = await Proposals.CatchUpAsync(request, other, deadline) ?? decision;
+        // The first attempt may have stored its outcome under the hash without the variant.
+        var plain = OutcomeKeyOf(request, body.Span, withVariant: false);
+        var earlier = await Proposals.CatchUpAsync(request, plain, deadline) ?? decision;
 
-            // The request without a variant has that hash too, and a failure does not show which of them it was.
-            return isHashed && ReplaysFailure(earlier) && StoredVariant(request) is null ? decision : earlier;
-        }
-
-        if (!isHashed && !(done.Outcome is Outcome.Failed failed && failed.Kind.IsTemporary()))
-        {
-            await StoreAsync(request, deadline);
-        }
-
-        return decision;
+        // The request without a variant has that hash too, and a failure does not show which of them it was.
+        return ReplaysFailure(earlier) && StoredVariant(request) is null ? decision : earlier;
     }
-
-    private static bool HashesVariants(RequestContext request) =>
-        Writable.At(request.Node.Consensus.StateVersion).Receipts;
 
     private static IdempotencyOptions? OutcomeKeyOf(RequestContext request, ReadOnlySpan<byte> body, bool withVariant)
     {
@@ -71,16 +56,6 @@ internal static class RequestVariants
         }
 
         return SiteAttempts.KeyOf(request, request.Options.IdempotencyKey!, hash);
-    }
-
-    /// <summary>Stores the request's variant. A failure is ignored, because the write has its outcome.</summary>
-    private static async ValueTask StoreAsync(RequestContext request, Deadline deadline)
-    {
-        if (KeyOf(request) is { } key)
-        {
-            var empty = EntryCodec.EncodeInEnvelope(key, [], EntryCodec.EncodeTransaction(Transaction.Of()));
-            _ = await request.Node.Consensus.ProposeAsync(empty, Durability.Quorum, deadline.Token);
-        }
     }
 
     /// <summary>Whether the outcome under the request's key belongs to another variant.</summary>

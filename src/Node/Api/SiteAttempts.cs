@@ -19,11 +19,7 @@ internal static class SiteAttempts
     {
         var key = Proposals.KeyOf(request, name, hash);
         var firstTriedAt = FirstTriedAt(request);
-        if (
-            key is null
-            || (firstTriedAt == 0 && !request.IsFromSite)
-            || !Writable.At(request.Node.Consensus.StateVersion).Receipts
-        )
+        if (key is null || (firstTriedAt == 0 && !request.IsFromSite))
         {
             return key;
         }

@@ -23,12 +23,6 @@ internal abstract class Change
     public virtual ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) => default;
 
     /// <summary>
-    /// Called when some member can't apply the prepared entry. Returns true if the change switches to an older format;
-    /// it is then prepared again.
-    /// </summary>
-    public virtual bool TryUseOlderFormat() => false;
-
-    /// <summary>
     /// The number by which a node that has forwarded the request finds this change in the log, to respond without the
     /// leader. Null unless the change is one transaction, whose outcome any node can turn into the response.
     /// </summary>

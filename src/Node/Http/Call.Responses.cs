@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Telemetry;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
@@ -21,11 +20,6 @@ namespace RaftCluster.Node.Http;
 /// </content>
 internal sealed partial class Call
 {
-    // Comparing it at the response covers every handler that can raise it.
-    private readonly int? _stateVersionBefore = HttpMethods.IsGet(http.Request.Method)
-        ? null
-        : api.Headers.RaisableStateVersion();
-
     /// <summary>The error with which this node rejected the request; null if it did not.</summary>
     public Problem? Rejection { get; private set; }
 
@@ -65,24 +59,9 @@ internal sealed partial class Call
 
         CacheHeaders.Set(this);
         SetCostHeader();
-        SetStateVersionHeader();
         if (IsReplayed)
         {
             Response.Headers[HeaderNames.Replayed] = "true";
-        }
-    }
-
-    private void SetStateVersionHeader()
-    {
-        // A new cluster draws a nonce with its first version, and has no earlier release to roll back to.
-        if (
-            _stateVersionBefore is { } before
-            && api.Consensus.StateVersion is var now
-            && now > before
-            && (before > ConsensusOptions.FirstVersion || api.Consensus.Status.Nonce == 0)
-        )
-        {
-            Response.Headers[HeaderNames.StateVersionRaised] = now.ToString(CultureInfo.InvariantCulture);
         }
     }
 

@@ -65,11 +65,11 @@ public sealed class LeftOverLeaseTests
         var store = node.Node.Store;
         await (isDropInIncrement ? node.GrantLeaseAsync() : FillAndDropAsync(node));
         var since = store.Applied.Revision;
-        await BackupFiles.FullAsync(store, folder.Sub("copy"), full, EntryFormats.OfLazyDrops);
+        await BackupFiles.FullAsync(store, folder.Sub("copy"), full, EntryCodec.Format);
         await (isDropInIncrement ? FillAndDropAsync(node) : node.GrantLeaseAsync());
         await node.DoAsync("PUT /v1/tables/t {}");
         await node.DoAsync("PUT /v1/tables/t/rows/0?ttl=1h {}");
-        await BackupFiles.IncrementAsync(store, since, more, EntryFormats.OfLazyDrops);
+        await BackupFiles.IncrementAsync(store, since, more, EntryCodec.Format);
 
         string[] words = ["restore", full, more, "--node", "n1", "--data", data];
         using var errors = new StringWriter();
@@ -87,7 +87,6 @@ public sealed class LeftOverLeaseTests
     {
         var node = await GuardedNode.StartAsync();
         var consensus = node.Node.Consensus;
-        consensus.StateVersion = consensus.EntryFormat = EntryFormats.OfLazyDrops;
         consensus.Answer = static transaction =>
             TransactionWork.Decode(transaction.Span) is { Then: [Operation.EndLeases { Term: > 0 }] }
                 ? new Proposal.Overloaded()

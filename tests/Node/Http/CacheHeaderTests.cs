@@ -26,15 +26,6 @@ public sealed class CacheHeaderTests
     }
 
     [Fact]
-    public async Task Option_omits_the_headers_except_in_errors()
-    {
-        await using var node = await TestNode.LeaderAsync(static options => options with { OmitsCacheHeaders = true });
-
-        Assert.Null((await node.GetAsync("/v1/kv"))["Cache-Control"]);
-        Assert.Equal("no-store", (await node.GetAsync("/v1/kv/b"))["Cache-Control"]);
-    }
-
-    [Fact]
     public async Task Weak_tag_and_ignored_range_are_explained()
     {
         await using var node = await TestNode.LeaderAsync();

@@ -198,7 +198,6 @@ public sealed class DescribedAnswerTests
                 """{"prefix":"p","format":"debezium","keyColumn":true,"push":{"url":"https://a.example"}}"""
             )
         );
-        node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfSubscriptionInfo;
         await CheckAsync(node, new("201", "PUT", Path, """{"retries":[],"owner":"app"}"""));
         await node.PutAsync($"%ff?lease={long.MaxValue}", "1");
         await node.PutAsync("b", "1");

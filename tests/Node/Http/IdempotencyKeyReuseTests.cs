@@ -1,3 +1,6 @@
+using System.Security.Cryptography;
+using System.Text;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Features.Subscriptions;
 
@@ -11,13 +14,11 @@ public sealed class IdempotencyKeyReuseTests
     private const string Row = $"{Table}/rows/r";
 
     [Theory]
-    [InlineData("PUT", "{}", 8)]
-    [InlineData("PUT", "{}", 9)]
-    [InlineData("DELETE", null, 8)]
-    public async Task Key_reused_with_another_conflict_context_is_rejected(string verb, string? body, int version)
+    [InlineData("PUT", "{}")]
+    [InlineData("DELETE", null)]
+    public async Task Key_reused_with_another_conflict_context_is_rejected(string verb, string? body)
     {
         await using var node = await TestSites.StartAsync("eu");
-        node.Consensus.StateVersion = version;
         await node.WriteAsync("PUT", Table, """{"sites":["eu","us"],"conflicts":"record"}""");
         var (earlier, context) = (await WriteAndReadContextAsync(), await WriteAndReadContextAsync());
         await node.ExpectAsync(200, verb, Row, body, Key, context);
@@ -51,44 +52,60 @@ public sealed class IdempotencyKeyReuseTests
     }
 
     [Theory]
-    [InlineData(9, "%FF", "%FE", "leader")]
-    [InlineData(9, "%FF", "", "leader")]
-    [InlineData(9, "", "%FF", "leader")]
-    [InlineData(9, "%FF", "%FE", "quorum")]
-    [InlineData(8, "%FF", "%FE", "quorum")]
-    [InlineData(8, "", "%FF", "quorum")]
-    public async Task Key_reused_with_another_start_is_rejected_in_versions_8_and_9(
-        int version,
-        string bound,
-        string other,
-        string durability
-    )
+    [InlineData("%FF", "%FE", "leader")]
+    [InlineData("%FF", "", "leader")]
+    [InlineData("", "%FF", "leader")]
+    [InlineData("%FF", "%FE", "quorum")]
+    [InlineData("", "%FF", "quorum")]
+    public async Task Key_reused_with_another_start_is_rejected(string bound, string other, string durability)
     {
         const string Range = "/v1/kv?prefix=a&start=";
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = version;
         var first = await node.SendAsync("DELETE", Range + bound, null, Key, $"Raft-Durability: {durability}");
         Assert.True(first.Status < 300, first.Text);
-        node.Consensus.StateVersion = 9;
 
         await node.ExpectAsync(422, "DELETE", Range + other, null, Key);
 
         Assert.Equal("true", (await node.ExpectAsync(200, "DELETE", Range + bound, null, Key))["Raft-Replayed"]);
     }
 
-    [Fact]
-    public async Task Retry_is_replayed_if_the_fingerprint_of_its_bounds_was_not_stored()
+    [Theory]
+    [InlineData(true, "%FF", 200)]
+    [InlineData(true, "%FE", 422)]
+    [InlineData(true, "", 422)]
+    [InlineData(false, "%FF", 200)]
+    public async Task Outcome_that_was_stored_apart_from_its_variant_is_replayed(
+        bool hasVariant,
+        string retry,
+        int status
+    )
     {
         await using var node = await TestNode.LeaderAsync();
+        var ofRequest = HashOf("DELETE", "/v1/kv", "prefix", "a", "start", "", $"{Precondition.None.Kind}", "", "");
+        Store(
+            "k",
+            ofRequest,
+            EntryCodec.EncodeTransaction(new Command.DeleteRange("kv", "a"u8.ToArray(), "b"u8.ToArray()))
+        );
+        if (hasVariant)
+        {
+            Store("\vk", HashOf("", "start", "\u00ff"), EntryCodec.EncodeTransaction(Transaction.Of()));
+        }
 
-        // Only the second proposal fails, which would store the fingerprint. Earlier releases never stored one.
-        node.Consensus.Answer = bytes =>
-            bytes.Span.IndexOf("\vk"u8) < 0 ? null : new RaftCluster.Node.Consensus.Proposal.NotLeader();
-        await node.ExpectAsync(200, "DELETE", "/v1/kv?prefix=%FF", null, Key);
+        var response = await node.ExpectAsync(status, "DELETE", $"/v1/kv?prefix=a&start={retry}", null, Key);
 
-        var retry = await node.ExpectAsync(200, "DELETE", "/v1/kv?prefix=%FF", null, Key);
+        Assert.Equal(status == 200 ? "true" : null, response["Raft-Replayed"]);
 
-        Assert.Equal("true", retry["Raft-Replayed"]);
+        void Store(string key, Hash128 hash, byte[] transaction) =>
+            node.Consensus.Apply(EntryCodec.EncodeInEnvelope(new(key, hash, 3_600_000, 1000), [], transaction));
+
+        static Hash128 HashOf(params string[] parts)
+        {
+            var bytes = parts.SelectMany(static part =>
+                BitConverter.GetBytes((long)part.Length).Concat(Encoding.Latin1.GetBytes(part))
+            );
+            return Hash128.Read(SHA256.HashData(bytes.ToArray()).AsSpan(0, Hash128.Length));
+        }
     }
 
     [Fact]

@@ -25,7 +25,6 @@ public sealed class IssuedSessionTokenTests
         var pair = await TestNode.PairAsync();
         await using var leader = pair.Leader;
         await using var follower = pair.Follower;
-        leader.Consensus.EntryFormat = EntryFormats.OfTimelines;
         follower.Consensus.ForwardsProposals = true;
         _ = await WriteAsync(leader, "a");
         follower.Consensus.IsCutOff = true;

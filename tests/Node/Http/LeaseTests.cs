@@ -83,14 +83,14 @@ public sealed class LeaseTests
         Assert.InRange(shown.GetProperty("remainingMs").GetInt64(), 1, 60_000);
         Assert.Equal("""[{"table":"kv","key":"a"},{"table":"kv","key":"b"}]""", shown.GetProperty("rows").GetRawText());
 
-        var proposed = node.Consensus.Proposed;
+        var revision = node.Store.Applied.Revision;
         var kept = await node.SendAsync("PUT", $"/v1/leases/{id}");
         Assert.Equal(
             (200, id, "1m"),
             (kept.Status, kept.Json.GetProperty("id").GetInt64(), kept.Json.GetProperty("ttl").GetString())
         );
         Assert.Equal("0", kept["Raft-Staleness"]);
-        Assert.Equal(proposed, node.Consensus.Proposed);
+        Assert.Equal(revision, node.Store.Applied.Revision);
 
         var ended = await node.SendAsync("DELETE", $"/v1/leases/{id}");
         Assert.Equal((200, $$"""{"revision":{{id + 3}},"deleted":true,"rows":2}"""), (ended.Status, ended.Text));

@@ -263,8 +263,8 @@ internal sealed class Authenticator(
         {
             var token = TokenRow.Read(stored.Value);
 
-            // Earlier versions let a stored token have the name of the administrators' file. It gets another name
-            // here, so that it is not mistaken for them.
+            // A stored token may have the name of the administrators' file, though a new one can't. It gets another
+            // name here, so that it is not mistaken for them.
             var caller = new Caller(
                 name == FileTokenName ? $"{SystemTables.Tokens}/{name}" : name,
                 token.Right,

@@ -48,8 +48,7 @@ internal sealed class LeaseScopes
 
     /// <summary>
     /// What a new lease records about its creator: the scopes, or the name if the creator has roles, because roles can
-    /// change. It is empty for a token that may access all rows, and for a creator with roles while some member is too
-    /// old to understand a name.
+    /// change. It is empty for a token that may access all rows.
     /// </summary>
     public static ImmutableArray<string> DescribeCreator(RequestContext request) =>
         request.Caller switch
@@ -58,7 +57,7 @@ internal sealed class LeaseScopes
             { IsLimited: true, Issuer: not null } user => [CreatorPrefix + user.Name],
             // WithoutRoles is null for a caller that has no roles. On lists a caller's scopes.
             { IsLimited: true, WithoutRoles: null } limited => [.. limited.On.Select(scope => scope.ToString())],
-            { WithoutRoles: not null } user when CanRecordUserNames(request.Node) => [CreatorPrefix + user.Name],
+            { WithoutRoles: not null } user => [CreatorPrefix + user.Name],
             _ => [],
         };
 
@@ -93,7 +92,7 @@ internal sealed class LeaseScopes
         }
 
         // Only its creator may end a lease, with one exception for users with roles.
-        if (use == LeaseUse.End && !isCreator && !MayEndAsInEtcd(node, caller, rows, lease, record))
+        if (use == LeaseUse.End && !isCreator && !MayEndAsInEtcd(caller, rows, lease, record))
         {
             return false;
         }
@@ -101,10 +100,6 @@ internal sealed class LeaseScopes
         // The creator may always attach a row. Anything else needs access to all of the lease's rows.
         return (isCreator && use == LeaseUse.Attach) || CoversRows(node.Time, caller, rows, lease, use);
     }
-
-    // Whether all members understand a user's name as a lease's creator. Earlier versions would read it as a scope that
-    // the user lacks.
-    private static bool CanRecordUserNames(NodeServices node) => Writable.At(node.Consensus.StateVersion).LeaseCreators;
 
     // Scope.Read returns an error, so null means that the text is a valid scope.
     private static bool CoversScopes(Caller caller, ImmutableArray<string> scopes) =>
@@ -117,18 +112,12 @@ internal sealed class LeaseScopes
     /// Whether a caller may end a lease that it did not create. etcd lets a user end any lease whose rows it may write,
     /// so users with roles get that right here too. <see cref="Allows"/> checks the rows afterwards.
     /// </summary>
-    private static bool MayEndAsInEtcd(NodeServices node, Caller caller, IRowReader rows, long id, LeaseRecord lease)
+    private static bool MayEndAsInEtcd(Caller caller, IRowReader rows, long id, LeaseRecord lease)
     {
         var hasRoles = caller.WithoutRoles is not null;
         if (!hasRoles)
         {
             return false;
-        }
-
-        if (!CanRecordUserNames(node))
-        {
-            // No lease names its user yet, so this one may be the caller's own.
-            return true;
         }
 
         // etcd's rule alone could be abused: bob guesses the id of ada's empty lease, and attaches a row of his own. He

@@ -29,7 +29,7 @@ internal sealed record Scope(string Table, string Prefix)
     {
         var slash = text.IndexOf('/', StringComparison.Ordinal);
         scope = slash < 0 ? new Scope(text, "") : new Scope(text[..slash], text[(slash + 1)..]);
-        // Earlier releases have stored scopes with any name that begins with $.
+        // A stored scope may have any name that begins with $.
         if (!SystemTables.IsSystem(scope.Table) && TableChecks.Check("on", scope.Table) is not null)
         {
             return $"'{text}' does not begin with a valid table name: TABLE or TABLE/KEY-PREFIX is expected, such as "

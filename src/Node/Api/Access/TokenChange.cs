@@ -26,8 +26,7 @@ internal sealed class TokenChange(string name, byte[] patch) : Write
 
         // The state machine merges, so a concurrent change of the secret or of another limit is not undone.
         var merge = Transaction.Of(new Operation.Patch(SystemTables.Tokens, _key, patch, MustExist: true));
-        // An entry of this format is rejected while any member runs a version that does not know limits.
-        return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfCallerLimits, merge));
+        return Plan.Propose(EntryCodec.EncodeTransaction(merge));
     }
 
     public override Result Conclude(RequestContext request, Outcome outcome)

@@ -1,6 +1,4 @@
 using System.Buffers;
-using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
@@ -15,8 +13,4 @@ internal static class TokenName
 
     public static bool IsValid(ReadOnlySpan<char> text) =>
         text.Length is >= 1 and <= 64 && !text.ContainsAnyExcept(_allowed);
-
-    /// <summary>The oldest entry format whose readers accept a token of this name.</summary>
-    public static byte FormatOf(string name) =>
-        NodeName.IsValid(name) ? EntryFormats.OfTransactions : EntryFormats.OfTokenNames;
 }

@@ -57,10 +57,6 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
             _ => EntryFormats.OfTransactions,
         };
 
-    /// <summary>Leaves out what an ordinary edit of a user must not raise the state version for.</summary>
-    public TokenRow StorableAt(int stateVersion) =>
-        Writable.At(stateVersion).ImplicitRoles ? this : this with { IsRoleImplicit = IsRoleImplicitByDefault };
-
     /// <summary>Finds a token; null when there is none.</summary>
     public static TokenRow? Find(IRowReader rows, string name) =>
         name.Length > 0

@@ -12,7 +12,7 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Wr
     /// <summary>Whether the request is another cluster's unchanged export, as <c>site check</c> sends it.</summary>
     public bool IsCopy { get; init; }
 
-    /// <summary>The <c>site check</c> of release 0.6.0 takes a revoked token for a missing one.</summary>
+    /// <summary>Rejects a copy of a secret that this site has revoked, which would make it valid again.</summary>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
@@ -71,8 +71,6 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Wr
             new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), row.ToJson(), SystemTables.ContentType)
         );
 
-        // Use the oldest entry format that supports both the token's settings and its name. The entry is then proposed
-        // only if all members can read such a token.
-        return EntryCodec.EncodeTransactionWithFormat(Math.Max(row.Format, TokenName.FormatOf(name)), put);
+        return EntryCodec.EncodeTransaction(put);
     }
 }

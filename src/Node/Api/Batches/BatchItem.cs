@@ -51,23 +51,6 @@ internal sealed class BatchItem : Change
     /// <summary>The item as a transaction.</summary>
     public TransactionInput Input => _input;
 
-    /// <summary>The oldest state version that supports the item; 0 when every version does.</summary>
-    public byte OldestVersion
-    {
-        get
-        {
-            // A state version is the number of an entry format. The item needs the newest format that any of its
-            // conditions and operations needs. Every version supports the format of plain transactions.
-            var ofConditions = _input.If.Any(condition => condition.ComparesAmount) ? EntryFormats.OfAmounts : (byte)0;
-            var withThen = _input.Then.Aggregate(ofConditions, NewerFormat);
-            var format = _input.Else.Aggregate(withThen, NewerFormat);
-            return format > EntryFormats.OfTransactions ? format : (byte)0;
-
-            static byte NewerFormat(byte format, OperationInput operation) =>
-                Math.Max(format, operation.Parsed.OldestFormat());
-        }
-    }
-
     /// <summary>Parses an item from JSON that was already checked to be strict.</summary>
     /// <param name="path">The item's path in the request body, for errors.</param>
     /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>

@@ -111,15 +111,6 @@ internal static class BatchWrite
     /// </summary>
     public static async Task<Decision[]> DecideAsync(RequestContext request, BatchItem[] items, Deadline deadline)
     {
-        // The cluster's state version is the newest entry format that it may use. If an item needs a newer one, raise
-        // the version now (0 means that no item needs a particular one). Otherwise that item would wait for the raise,
-        // and later items would overtake it. If the raise fails, each such item gets its own error below.
-        var neededVersion = items.Max(item => item.OldestVersion);
-        if (neededVersion > 0)
-        {
-            _ = await request.Node.Consensus.AllowAsync(neededVersion, deadline.Token);
-        }
-
         var decisions = new Task<Decision>[items.Length];
 
         // Some shared tables limit the elements in a row's sets and maps to MaxItems. A patch is checked against the

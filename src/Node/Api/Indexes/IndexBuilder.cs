@@ -132,7 +132,6 @@ internal sealed class IndexBuilder(NodeServices node) : IAsyncDisposable
             && _sorted.Count < MaxSortedBuilds
             && !_sorted.ContainsKey(index.Id)
             && !_unsorted.Contains(index.Id)
-            && Writable.At(node.Consensus.StateVersion).SortedBuilds
         )
         {
             _sorted[index.Id] = new SortedBuild(node, table, index.Next);

@@ -40,7 +40,6 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
     private bool IsProtectedDrop(NodeServices node, IRowReader rows) =>
         define.Columns.IsEmpty
         && node.Options.ProtectColumns
-        && Writable.At(node.Consensus.StateVersion).DroppedNames
         && TableIndex
             .Of(rows, define.Table, rows.Position.Revision)
             .Any(index => index.Name == define.Name && index.State != IndexState.Failed);

@@ -160,7 +160,6 @@ internal sealed class LeaseTimes
                         or KeyNotFoundException
             )
         {
-            // A leader of an earlier version rejects the request, which is also handled here.
             _lastFailure = new FailedQuery(leader.Id, time.GetTimestamp());
             return [];
         }

@@ -79,8 +79,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release) : Write
 
     /// <summary>
     /// Leaves the queue by ending the waiter's lease, which is also correct if the waiter has since been granted the
-    /// lock. The release operation itself does not do this, because nodes of older versions must apply it in the same
-    /// way. So this is a second log entry.
+    /// lock. The release operation itself does not do this, so this is a second log entry.
     /// </summary>
     private async Task<Result> LeaveAsync(RequestContext request, LockWaiter queued)
     {

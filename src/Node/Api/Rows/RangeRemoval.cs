@@ -4,8 +4,7 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>
 /// A write that removes the rows of a range in one revision. A few rows are removed one by one. Many are removed in
-/// bulk, by an entry of the kind <see cref="Clearing"/>, which blocks no other write and needs no disk space. While the
-/// cluster has members of an older version, many rows are also removed one by one.
+/// bulk, by an entry of the kind <see cref="Clearing"/>, which blocks no other write and needs no disk space.
 /// </summary>
 internal abstract class RangeRemoval(string table, KeyRange range) : Write
 {
@@ -14,8 +13,6 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
 
     /// <summary>The limit on their bytes, because each such row is copied into history immediately.</summary>
     private const int MaxBytesOneByOne = 8 << 20;
-
-    private bool _usesOlderFormat;
 
     protected string TableName => table;
 
@@ -29,7 +26,7 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     /// <summary>The conditions of the removal, and the other operations that are applied with it.</summary>
     protected abstract Transaction BaseTransaction { get; }
 
-    /// <summary>The complete transaction with the rows removed one by one, which every version can apply.</summary>
+    /// <summary>The complete transaction with the rows removed one by one.</summary>
     protected virtual byte[] OneByOne =>
         EntryCodec.EncodeTransaction(
             BaseTransaction with
@@ -43,7 +40,7 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     /// <summary>Chooses between a clearing and the removal one by one, and encodes the transaction.</summary>
     public sealed override Plan Prepare(RequestContext request)
     {
-        if (_usesOlderFormat || EarlierRows > 0)
+        if (EarlierRows > 0)
         {
             return Plan.Propose(OneByOne);
         }
@@ -62,36 +59,17 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     /// <summary>Whether even few rows must be removed together.</summary>
     protected virtual bool NeedsClearing(IStateMachine store) => false;
 
-    /// <summary>
-    /// Called when some member can't apply a clearing. Switches to the removal one by one, and returns true if the
-    /// write is to be prepared again.
-    /// </summary>
-    public sealed override bool TryUseOlderFormat()
-    {
-        if (_usesOlderFormat)
-        {
-            return false;
-        }
-
-        _usesOlderFormat = true;
-        return true;
-    }
-
-    /// <summary>Marks the large ranges of a transaction for clearing, if the state version allows it.</summary>
+    /// <summary>Marks the large ranges of a transaction for clearing.</summary>
     internal static Plan InBulk(NodeServices node, Plan plan)
     {
-        if (
-            plan.Rejection is not null
-            || !Writable.At(node.Consensus.StateVersion).LargeParts
-            || TransactionWork.Decode(plan.Transaction.Span) is not { } transaction
-        )
+        if (plan.Rejection is not null || TransactionWork.Decode(plan.Transaction.Span) is not { } transaction)
         {
             return plan;
         }
 
         using var rows = node.Store.Read();
         return new RangePlanner(rows, (name, keys) => Measure(node, name, keys)).Plan(transaction) is { } planned
-            ? Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryCodec.FormatOf(plan.Transaction.Span), planned))
+            ? Plan.Propose(EntryCodec.EncodeTransaction(planned))
             : plan;
     }
 

@@ -10,9 +10,6 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(table, range)
 {
-    // Removes a large range of a shared table in several revisions. Null for kv, which is never shared.
-    private SharedRangeSteps? _steps;
-
     /// <summary>The condition of the removal: a user-defined table must exist. The table kv always does.</summary>
     protected override Transaction BaseTransaction =>
         TableName == TableNames.KeyValue
@@ -57,9 +54,10 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
 
     public override ValueTask<Decision> DecideAsync(RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
-        _steps = TableName == TableNames.KeyValue ? null : new SharedRangeSteps(TableName, Range);
-        return _steps?.AreNeeded(request) == true
-            ? _steps.RunAsync(request, key, deadline)
+        // The table kv is never shared.
+        var steps = TableName == TableNames.KeyValue ? null : new SharedRangeSteps(TableName, Range);
+        return steps?.AreNeeded(request) == true
+            ? steps.RunAsync(request, key, deadline)
             : base.DecideAsync(request, key, deadline);
     }
 
@@ -80,9 +78,8 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
                 when RequestRouter.Leaderless(request.Node, TableName) is { } leaderless => new Result.Rejected(
                 TableChecks.NoRangeDelete(leaderless)
             ),
-            // Below state version 10, the outcome of a removal in steps counts only the last one.
             Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>
-                new Result.RangeDeleted(transacted.Revision, deleted.Count + (_steps?.Uncounted ?? 0)),
+                new Result.RangeDeleted(transacted.Revision, deleted.Count),
             _ => throw Expect.Unhandled(outcome),
         };
 }

@@ -35,7 +35,7 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
 
         // Bind fills in the patch's value.
         var patch = new Operation.Patch(found.Name, rowKey, Value: default, MustExist: true);
-        if (PatchInput.Bind(found.Definition, json, moment, ref patch) is { } fault)
+        if (PatchInput.Bind(found.Definition, json, ref patch) is { } fault)
         {
             return Plan.Reject(Rejections.OfInput(fault));
         }

@@ -20,9 +20,6 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     /// <summary>How many rows the steps before the last one have removed.</summary>
     private long _removed;
 
-    /// <summary>How many removed rows the outcome of the last step does not count.</summary>
-    public long Uncounted { get; private set; }
-
     /// <summary>Whether the range needs steps: its table is shared, and it is too large for one revision.</summary>
     public bool AreNeeded(RequestContext request)
     {
@@ -57,11 +54,10 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
             // Each step gets the request's full timeout, so that a long range is not left half removed.
             using var limit = request.StartDeadline();
             var isLast = stepEnd is null;
-            var counted = isLast && Writable.At(request.Node.Consensus.StateVersion).FinishedRanges ? _removed : 0;
             var step = new RangeWrite(table, rest with { End = stepEnd ?? rest.End })
             {
                 IsStep = true,
-                EarlierRows = counted,
+                EarlierRows = isLast ? _removed : 0,
             };
             var decision = await Proposals.DecideAsync(request, step, isLast ? key : null, limit);
             var result = step.ResultOf(request, decision);
@@ -75,8 +71,6 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
 
             if (isLast)
             {
-                // A replayed outcome is that of another attempt.
-                Uncounted = decision.Proposal is Proposal.Done { Outcome: Outcome.Replayed } ? 0 : _removed - counted;
                 return decision;
             }
 

@@ -5,10 +5,7 @@ namespace RaftCluster.Node.Api;
 /// <summary>Lets a session go on at another site, so that a client reads its own writes there too.</summary>
 internal interface ISiteSessions
 {
-    /// <summary>
-    /// This site's identity. It is null if the cluster is no site, or may still have nodes of an older release, which
-    /// can't parse a token that names a site.
-    /// </summary>
+    /// <summary>This site's identity; null if the cluster is not a site.</summary>
     OwnSite? Self { get; }
 
     IEnumerable<string> SharedTables { get; }

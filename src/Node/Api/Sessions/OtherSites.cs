@@ -29,7 +29,7 @@ internal sealed record OtherSites(ImmutableArray<SitePosition> Positions, string
     {
         const int Length = SessionToken.SiteTextLength;
 
-        // A token names its site by its first id, which is permanent. That is 0 in a token of an earlier release.
+        // A token names its site by its first id, which is permanent. That is 0 in a token that names no site.
         if (!SessionToken.TryParse(text, out var token) || token.Site.FirstId == 0)
         {
             return known;

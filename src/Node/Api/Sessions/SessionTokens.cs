@@ -93,7 +93,7 @@ internal sealed class SessionTokens(NodeServices node)
                     latest.Site.FirstId != self?.FirstId && latest.ClusterId != node.History.ClusterId;
                 var hint =
                     self is not null && isOfOtherCluster
-                        ? ". To use a session from another site, that site must be linked and run 0.5.0 or later"
+                        ? ". To use a session from another site, that site must be linked"
                         : "";
                 return SessionCheck.Rejection(field, error + hint, latest);
             }

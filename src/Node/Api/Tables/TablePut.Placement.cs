@@ -29,14 +29,11 @@ internal partial class TablePut
             return true;
         }
 
-        // Here n is the number of voters, by which release 0.2.0 means "every voter". So the table is placed only if
-        // that needs no raise of the state version, and no learner stays one: rows that are placed on one would not
-        // be found by a quorum of the voters.
-        var cluster = request.Node.Consensus.Status;
-        var hasLastingLearner = cluster.Members.Any(static member =>
+        // Here n is the number of voters, which may mean "every voter". So the table is placed only if no learner stays
+        // one: rows that are placed on one would not be found by a quorum of the voters.
+        return !request.Node.Consensus.Status.Members.Any(static member =>
             member.Configured is { IsVoter: false, IsReplica: false, Promotion: not Promotion.Auto }
         );
-        return Writable.At(cluster.StateVersion).Placement && !hasLastingLearner;
     }
 
     /// <summary>
@@ -60,7 +57,7 @@ internal partial class TablePut
             // A node without the service for such tables does not know the voters, and accepts any n.
             Voters: node?.Voters ?? options.N ?? int.MaxValue,
             Members: _mayPlace ? node!.MembersWithWeight : 0,
-            SupportsPlacement: _mayPlace,
+            MayPlace: _mayPlace,
             HasIdsLeft: HasPlacedTableIdsLeft(request.Node)
         );
         if (PlacedDefinition.Decide(found?.Definition.Leaderless, size, ref options) is { } fault)

@@ -5,7 +5,6 @@ using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Json;
-using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Api;
 
@@ -20,12 +19,11 @@ namespace RaftCluster.Node.Api;
 /// For a new table in a cluster with five voters, a request means:
 /// <code>
 /// "n":"all"                          on every voter
-/// "n":3, or "n":5 with partitions    placed, which may first need a raise of the state version
-/// "n":5 without partitions           ambiguous: placed if that needs no raise and the cluster has no read replica
+/// "n":3, or "n":5 with partitions    placed
+/// "n":5 without partitions           ambiguous: placed if the cluster has no read replica
 /// </code>
-/// The state version is the newest entry format that the cluster may use, and can be raised only if all members support
-/// the new one. <see cref="DecideAsync"/> settles the placement first, because it may have to wait.
-/// <see cref="Prepare"/> then builds the transaction, and <see cref="Conclude"/> the response.
+/// <see cref="DecideAsync"/> settles the placement first, because it may have to wait. <see cref="Prepare"/> then
+/// builds the transaction, and <see cref="Conclude"/> the response.
 /// </remarks>
 /// <param name="isForced">Whether this site overrules a lost site in a change of the sharing.</param>
 internal partial class TablePut(string table, RequestedDefinition specified, bool isForced) : Write
@@ -37,7 +35,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
 
     private readonly byte[] _key = Encoding.UTF8.GetBytes(table);
 
-    // Whether the request wants a placed table, and the cluster supports one.
+    // Whether the request wants a placed table, and there is an id for one.
     private bool _mayPlace;
 
     // Set by Prepare: whether the table was shared with other sites, and the new definition ends that.
@@ -99,22 +97,8 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         // Only a table without a leader whose n is a number, and not "all", can be placed.
         if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } leaderless)
         {
-            // AllowAsync raises the state version for an entry format, and returns the rejection or null. In a new
-            // cluster this first call decides the state version, which WantsPlacement depends on.
-            var rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfLeaderless, deadline.Token);
-            if (rejection is null && WantsPlacement(request, requested, leaderless.Voters))
-            {
-                rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
-                var hasId = RequestRouter.Find(request.Node, table) is not null || HasPlacedTableIdsLeft(request.Node);
-                _mayPlace = rejection is null && hasId;
-            }
-
-            // TooNew means that some members are too old. The write then continues without placement.
-            if (rejection is not (null or Proposal.TooNew))
-            {
-                return new Decision(Proposal: rejection, Rejection: null);
-            }
-
+            var hasId = existing is not null || HasPlacedTableIdsLeft(request.Node);
+            _mayPlace = hasId && WantsPlacement(request, requested, leaderless.Voters);
             if (_mayPlace)
             {
                 // The first layout needs to know which members respond. Leave half of the time for the proposal.
@@ -130,15 +114,6 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             if (request.Options.Durability == Durability.Leader)
             {
                 request.Options.Durability = Durability.Quorum;
-            }
-
-            // The check may convert rows, which must not happen for a definition that the cluster then rejects.
-            if (
-                specified.Definition.StateVersionOfColumns is > 0 and var version
-                && await request.Node.Consensus.AllowAsync(version, deadline.Token) is { } tooNew
-            )
-            {
-                return new Decision(Proposal: tooNew, Rejection: null);
             }
 
             (_check, _neededCheck) = (_neededCheck, null);
@@ -205,24 +180,25 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(rejection);
         }
 
-        var wasShared = existing is { Definition.Sites.IsEmpty: false };
-        _endsSharing = wasShared && definition.Sites.IsEmpty;
+        _endsSharing = existing is { Definition.Sites.IsEmpty: false } && definition.Sites.IsEmpty;
         CollectWarnings(request, rows, existing, definition);
 
-        // Only an ensure raises the state version for these records.
-        var keepsRecords = Ensures || Writable.At(request.Node.Consensus.StateVersion).EnsuredTables;
         definition = definition with
         {
             IsEnsured = Ensures || existing is { Definition.IsEnsured: true },
-            FormerColumns = keepsRecords
-                ? FormerColumn.After(existing?.Definition, definition, rows.Position.Revision, NamedColumn, Erases)
-                : [],
+            FormerColumns = FormerColumn.After(
+                existing?.Definition,
+                definition,
+                rows.Position.Revision,
+                NamedColumn,
+                Erases
+            ),
         };
         var stored = DefinitionWriter.Stored(definition);
         Problem? ofIndexes = null;
         if (existing is not null && PreconditionHolds(request, existing))
         {
-            ofIndexes = IndexChecks.CheckDefinition(rows, table, stored, widens: keepsRecords);
+            ofIndexes = IndexChecks.CheckDefinition(rows, table, stored, widens: true);
 
             // The entries of a widened index stay right only if no hidden null appears.
             var widens = IndexChecks.CheckDefinition(rows, table, stored, widens: false) is not null;
@@ -244,8 +220,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(RowCheck.Outdated);
         }
 
-        var records =
-            request.Node.Options.ProtectColumns && Writable.At(request.Node.Consensus.StateVersion).DroppedNames;
+        var records = request.Node.Options.ProtectColumns;
         further = [.. further, .. ProtectedDrops.TrackColumns(rows, table, existing?.Definition, definition, records)];
         if (further.Length + 2 > Transaction.MaximumOperations)
         {
@@ -261,7 +236,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             Then: [new Operation.Put(SystemTables.Tables, _key, stored, SystemTables.ContentType), .. further],
             Else: [new Operation.Range(SystemTables.Tables, _key, (byte[])[.. _key, 0], Limit: 1, KeysOnly: true)]
         );
-        return Plan.Propose(EncodeInOldestFormat(define, definition, wasShared));
+        return Plan.Propose(EntryCodec.EncodeTransaction(define));
     }
 
     /// <summary>Completes the caller's definition, step by step. The first rejection ends that.</summary>
@@ -376,29 +351,6 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
     [return: NotNullIfNotNull(nameof(error))]
     public static Problem? TableConflict(ValidationError? error) =>
         error is null ? null : new(ProblemCode.TableConflict, $"{error.Path} {error.Detail}", error.Path);
-
-    /// <summary>
-    /// Encodes the transaction in the oldest entry format whose readers understand the definition. That keeps it from a
-    /// node of an older version, which would treat any table as an ordinary one.
-    /// </summary>
-    private static byte[] EncodeInOldestFormat(Transaction define, TableDefinition definition, bool wasShared)
-    {
-        if (definition.IsEnsured || !definition.FormerColumns.IsEmpty)
-        {
-            var format = Math.Max(FormatOf(definition), EntryFormats.OfEnsuredTables);
-            return EntryCodec.EncodeTransactionWithFormat(format, define);
-        }
-
-        var isPlain =
-            definition is { Leaderless: null, Sites.IsEmpty: true, Conflicts: not ConflictRule.Merge }
-            && definition.StateVersionOfColumns == 0;
-        return isPlain && !wasShared
-            ? EntryCodec.EncodeTransaction(define)
-            : EntryCodec.EncodeTransactionWithFormat(FormatOf(definition), define);
-    }
-
-    private static byte FormatOf(TableDefinition definition) =>
-        Math.Max(LeaderlessDefinition.FormatOf(definition.Leaderless), SitesDefinition.EntryFormatOf(definition));
 
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch

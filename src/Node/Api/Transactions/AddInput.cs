@@ -50,18 +50,15 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
             return null;
         }
 
-        // Ignoring hidden values needs a newer entry format. Use it only if the cluster is at that state version
-        // already, because an add must not raise the version, which would rule out a downgrade.
-        var writable = Writable.At(moment.StateVersion);
         var mayCreate = table.Definition.MayHaveOnly(column);
         bound = parsed with
         {
             // An add creates a missing row only if a row with just this column is valid.
             MustExist = !mayCreate,
-            NewRow = mayCreate && writable.ShownValues ? NewRowOf(table.Definition, column) : default,
+            NewRow = mayCreate ? NewRowOf(table.Definition, column) : default,
             // A row that is older than the column starts from the value that reads show in it.
             Missing = AsOperand(table.Definition.EarlierOf(column)),
-            Hides = writable.HiddenSummands ? HiddenIn(table.Definition.Find(column), writable) : HiddenValues.None,
+            Hides = HiddenIn(table.Definition.Find(column)),
         };
         return CheckColumnIsNumeric(table.Definition, column);
     }
@@ -117,13 +114,13 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
     /// Which stored values of a number column are hidden. Only a column that was added to an existing table can have
     /// any, and such a column is nullable or has a value for older rows.
     /// </summary>
-    private static HiddenValues HiddenIn(Column? column, Writable writable) =>
+    private static HiddenValues HiddenIn(Column? column) =>
         column switch
         {
             { Type.Json: JsonValueKind.Number, Nullable: true } => HiddenValues.OtherTypes,
             // Reads show the value for older rows in place of a stored null too.
             { Type.Json: JsonValueKind.Number, ValueInOlderRows: not null } => HiddenValues.OtherTypesAndNull,
-            { Nullable: false, ValueInOlderRows: not null } when writable.ShownValues => HiddenValues.Null,
+            { Nullable: false, ValueInOlderRows: not null } => HiddenValues.Null,
             _ => HiddenValues.None,
         };
 

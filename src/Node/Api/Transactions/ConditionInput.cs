@@ -31,9 +31,6 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         "column",
     ];
 
-    /// <summary>Whether it compares a value of <c>kv</c> as a number.</summary>
-    public bool ComparesAmount { get; private init; }
-
     /// <summary>
     /// Whether it compares a revision or a version. Each cluster that shares a table counts those by itself.
     /// </summary>
@@ -63,7 +60,6 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         reader.End();
         condition = new ConditionInput(path, table, key, bind!)
         {
-            ComparesAmount = comparesAmount,
             ComparesHistory = subject is "revision" or "version" or "created",
         };
         return reader.Fault?.In(path);
@@ -182,9 +178,9 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         }
 
         var value = reader.Optional("value");
-        return (Table table, DefaultsContext moment, out IReadOnlyList<Condition> bound) =>
+        return (Table table, out IReadOnlyList<Condition> bound) =>
         {
-            bound = [CompareColumn(table, key, column, comparison, value!.Value, moment)];
+            bound = [CompareColumn(table, key, column, comparison, value!.Value)];
             // A free table has no declared columns, so any name is valid there.
             if (!table.Definition.IsFree && table.Definition.IndexOf(column) < 0)
             {
@@ -209,7 +205,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         }
 
         var value = reader.Optional("value") ?? default;
-        return (Table table, DefaultsContext moment, out IReadOnlyList<Condition> bound) =>
+        return (Table table, out IReadOnlyList<Condition> bound) =>
         {
             bound = [];
             if (table.Definition.IsFree)
@@ -222,7 +218,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             }
 
             var fault = RowInput.CheckObject(value) ?? CheckColumns(table.Definition, value);
-            bound = fault is null ? AllColumns(table, key, value, moment) : [];
+            bound = fault is null ? AllColumns(table, key, value) : [];
             return fault?.In("value");
         };
     }
@@ -245,7 +241,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     }
 
     /// <summary>The conditions that the row exists, and that each of its columns equals the object's member.</summary>
-    private static List<Condition> AllColumns(Table table, byte[] key, JsonElement row, DefaultsContext moment)
+    private static List<Condition> AllColumns(Table table, byte[] key, JsonElement row)
     {
         var conditions = new List<Condition> { Condition.From(table.Name, key, Precondition.Exists)! };
         foreach (var column in table.Definition.Columns)
@@ -256,8 +252,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
                     key,
                     column.Name,
                     Comparison.Equal,
-                    row.TryGetProperty(column.Name, out var value) ? value : default,
-                    moment
+                    row.TryGetProperty(column.Name, out var value) ? value : default
                 )
             );
         }
@@ -274,8 +269,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         byte[] key,
         string column,
         Comparison comparison,
-        JsonElement value,
-        DefaultsContext moment
+        JsonElement value
     ) =>
         Condition.OnColumn(
             table.Name,
@@ -288,10 +282,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             table.Definition.EarlierOf(column)
         ) with
         {
-            Hides =
-                Writable.At(moment.StateVersion).ShownValues && table.Definition.Find(column) is { } defined
-                    ? defined.Hidden
-                    : ValueKinds.None,
+            Hides = table.Definition.Find(column)?.Hidden ?? ValueKinds.None,
         };
 
     /// <summary>Rejects a comparison with a value of the wrong type, which is surely a mistake.</summary>

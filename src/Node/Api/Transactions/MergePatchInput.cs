@@ -25,7 +25,7 @@ internal sealed class MergePatchInput(OperationHead head, Operation.Patch parsed
     public override ValidationError? Bind(Table table, DefaultsContext moment, out Operation bound)
     {
         var patch = parsed;
-        var fault = PatchInput.Bind(table.Definition, value, moment, ref patch);
+        var fault = PatchInput.Bind(table.Definition, value, ref patch);
         bound = patch;
         return fault?.In("value");
     }

@@ -105,7 +105,7 @@ internal sealed record TransactionInput(
         var conditions = ImmutableArray.CreateBuilder<Condition>();
         foreach (var condition in If)
         {
-            if (condition.Bind(tables[condition.Table], moment, out var bound) is { } fault)
+            if (condition.Bind(tables[condition.Table], out var bound) is { } fault)
             {
                 return fault.In(condition.Path);
             }

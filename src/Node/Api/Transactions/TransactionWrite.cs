@@ -10,16 +10,10 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 /// <remarks>
 /// Deleting a large range row by row would delay all other writes. So a transaction that ends with such a delete may be
-/// proposed as a <see cref="Clearing"/>, which older members can apply too. <see cref="RangePlanner"/> covers the rest.
+/// proposed as a <see cref="Clearing"/>. <see cref="RangePlanner"/> covers the rest.
 /// </remarks>
 internal sealed class TransactionWrite(TransactionInput input) : Write
 {
-    /// <summary>
-    /// Whether a large range must be deleted row by row, because some member is too old to apply a clearing (see
-    /// <see cref="AsClearing"/>).
-    /// </summary>
-    private bool _usesOlderFormat;
-
     /// <summary>Whether it may attach rows to an existing lease, whose end then removes them all at once.</summary>
     public override bool PutsOnLease => NamesLease(input);
 
@@ -59,25 +53,10 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
             return Plan.Reject(problem);
         }
 
-        var clearing = _usesOlderFormat ? null : AsClearing(request, transaction);
+        var clearing = AsClearing(request, transaction);
         return Plan.Propose(
             clearing is null ? EntryCodec.EncodeTransaction(transaction) : EntryCodec.EncodeTransaction(clearing)
         );
-    }
-
-    /// <summary>
-    /// Called when some member can't apply the prepared entry. Returns true if the transaction should be prepared
-    /// again, without a clearing; false if that was tried already.
-    /// </summary>
-    public override bool TryUseOlderFormat()
-    {
-        if (_usesOlderFormat)
-        {
-            return false;
-        }
-
-        _usesOlderFormat = true;
-        return true;
     }
 
     /// <summary>Whether an operation of either branch names a lease.</summary>
@@ -108,7 +87,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         if (
             transaction.Then is not [.. var first, Operation.DeleteRange last]
             || !first.All(operation => operation is Operation.Get or Operation.Range)
-            || (!transaction.Else.IsEmpty && Writable.At(request.Node.Consensus.StateVersion).LargeParts)
+            || !transaction.Else.IsEmpty
         )
         {
             return null;

@@ -84,7 +84,6 @@ export function setPriority(id, priority) {
     run: `raftctl member set ${id} --priority ${priority}`,
     says: [
       'If a healthy voter then has a higher priority than the leader, the leader hands over to it within seconds.',
-      'The first priority raises the state version to 7. Earlier releases can’t run in this cluster afterwards.',
     ],
     does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { priority }),
     done: `${id} has the priority ${priority}.`,

@@ -67,7 +67,6 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   // `base` is the row that the editor shows, which must still be there at a write; null for none.
   let [base, shown, shownType, ends] = [null, '', type.value, '\n'];
   let isCopied = false;
-  let isShared = false;
   const defined = define();
   const write = rowWriter({
     table,
@@ -80,7 +79,6 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     submit,
     reload,
     isCopied: defined.then(() => isCopied),
-    isShared: () => isShared,
     key: () => key ?? name.value,
     expires: () => base !== null && expires(base.expiry),
     takeTheirs: () => load(true),
@@ -98,7 +96,6 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   async function define() {
     const found = isJson ? await get(`${tablePath(table)}?consistency=local`, { signal }).catch(() => ({})) : {};
     isCopied = copies.show(found.leaderless);
-    isShared = found.sites?.length > 1;
     if (isJson) {
       code.check = fitting(found.columns);
     }

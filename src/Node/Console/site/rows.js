@@ -117,7 +117,7 @@ export function mount(root, { parts: [stated], query }) {
       root.append(copiesPanel(table, Boolean(found.leaderless.partitions), page.signal));
     }
     if (found.columns && !found.leaderless) {
-      // A node of an earlier release has no indexes, and the rows show without them.
+      // A token that is limited to some rows may not list the indexes, and the rows show without them.
       indexes = (
         await readIndexes(table, signal).catch(failure => (failure.status ? [] : Promise.reject(failure)))
       ).filter(index => index.state === 'ready');

@@ -1,6 +1,6 @@
 // Writes a row only over the version that its writer has seen, and shows what came between.
 
-import { get, NoAnswer, newKey, newRowKey, Refusal, rowPath, rowsPath, send, whole } from './api.js';
+import { NoAnswer, newKey, newRowKey, Refusal, rowPath, rowsPath, send, whole } from './api.js';
 import { linkOf } from './cells.js';
 import { confirm } from './dialog.js';
 import { difference } from './diff.js';
@@ -17,28 +17,6 @@ export const conflictNotice = (table, key) =>
     h('a', { href: `${hashOf('conflicts', table)}?${new URLSearchParams({ start: key })}` }, 'Resolve the conflict'),
     ' before you change it.',
   );
-
-/** The tables whose user has agreed to take rows off other sites' leases, for as long as this page is open. */
-const agreed = new Set();
-
-/** From this format of changes on, a site tells the others which rows are on its clients' leases. */
-const FORMAT_WITH_LEASES = 3;
-
-/** Older sites don't know of each other's leases. A token that may not list the sites can't tell how old they are. */
-async function mayDropLease(table, signal) {
-  const sites = await get('/v1/sites?wait=1s', { signal }).catch(() => null);
-  const sharing = sites?.items.filter(site => site.tables.includes(table));
-  if (sites !== null && [sites, ...sharing].every(site => site.format >= FORMAT_WITH_LEASES)) {
-    return true;
-  }
-  const risk =
-    'A site below state version 6 does not report which rows are on its clients’ leases. Saving such a row here ' +
-    'takes it off the lease, and the row never expires. To keep the lease, save the row in the console of that site.';
-  if (agreed.has(table) || (await confirm(`Save a shared row of ${table}?`, [risk], 'Save it'))) {
-    agreed.add(table);
-  }
-  return agreed.has(table);
-}
 
 /**
  * @param view the page of the row: what it shows, and what it does with an outcome
@@ -106,9 +84,6 @@ export function rowWriter(view) {
       Object.assign(headers, isCopied ? copies.headers(seen?.context, revision) : condition);
       if (mine === null) {
         return change('DELETE', path(), headers, null, seen);
-      }
-      if (now !== null && view.isShared() && !expires(now.expiry) && !(await mayDropLease(table, signal))) {
-        return tell(notice('', 'Nothing was saved.'));
       }
       const kept = now === null ? '' : keeping(now.expiry);
       const isPermanent = kept === '' && (now !== null || view.expires());

@@ -27,7 +27,7 @@ internal static class SiteIds
     public static ulong NewBase(string site, bool hasRows) => New(site) | (hasRows ? WithRows : 0);
 
     /// <summary>
-    /// Whether the sharing with this base origin started with rows. Versions before 0.4.0 don't record that.
+    /// Whether the sharing with this base origin started with rows. A stored origin may predate that mark.
     /// </summary>
     public static bool StartedWithRows(ulong baseOrigin) => (baseOrigin & WithRows) != 0;
 

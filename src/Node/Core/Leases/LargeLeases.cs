@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Core.Leases;
 
 /// <summary>
 /// Removes the rows of a lease in steps, if its end would not fit into memory or on the disk. A lease can have that
-/// many keys if it was filled on nodes with more memory, or under release 0.2.0, which did not limit them.
+/// many keys if it was filled on nodes with more memory, or below state version 5, which has no limit.
 /// </summary>
 /// <param name="budget">The memory for the keys of one revision.</param>
 /// <remarks>
@@ -63,9 +63,6 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
 
                     _removedRows += ended.Rows;
                     break;
-                case Proposal.TooNew:
-                    // A member of version 0.2.0 can't apply steps, so the lease must end in one entry.
-                    return null;
                 case Proposal.NoSpace when term > 0:
                     // No client waits for an expiry, and the lease service resumes it later.
                     return response;

@@ -16,7 +16,7 @@ internal readonly record struct DueLease(long Id, long Created)
         new([.. leases.Select(static lease => lease.Id)], raftTerm)
         {
             // A generated id equals the revision that created the lease. If that holds for all of them, the revisions
-            // are left out, which is the form that members of older releases can apply too.
+            // are left out, which halves the entry.
             Created = leases.TrueForAll(static lease => lease.Id == lease.Created)
                 ? []
                 : [.. leases.Select(static lease => lease.Created)],

@@ -30,9 +30,6 @@ public sealed partial class LeaseService
     /// <inheritdoc cref="LeaseClock.Epoch"/>
     public long Epoch { get; init; }
 
-    // A checkpoint must not raise the state version, which would rule out a rollback.
-    private bool SavesDeadlines => Writable.At(_consensus.StateVersion).LeaseCheckpoints;
-
     /// <summary>A lease's saved deadline on the scale of <see cref="Now"/>; null for none.</summary>
     private TimeSpan? SavedDeadline(Tenure tenure, IRowReader view, long id) =>
         LeaseCheckpoint.DeadlineOf(view, id, Epoch) is { } ms
@@ -86,7 +83,7 @@ public sealed partial class LeaseService
             {
                 SkipCheckpoint(tenure);
             }
-            else if (SavesDeadlines && NextCheckpoint(tenure, saves) is { } checkpoint)
+            else if (NextCheckpoint(tenure, saves) is { } checkpoint)
             {
                 if (!await TryCommitAsync(tenure, checkpoint))
                 {

@@ -25,7 +25,7 @@ public sealed partial class LeaseService
     private bool TryStartRenewing(Tenure tenure, long readIndex, TimeSpan started)
     {
         using var view = _store.Read();
-        if (readIndex - view.Position.Index is <= 0 or > MaxBacklogEntries || !SavesDeadlines)
+        if (readIndex - view.Position.Index is <= 0 or > MaxBacklogEntries)
         {
             return false;
         }

@@ -311,7 +311,6 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
                 )
             )
             .ToList();
-        var inherited = SavesDeadlines ? leases : [];
         lock (_gate)
         {
             var now = Now;
@@ -320,7 +319,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
                 leases.Select(static each => (each.Id, each.Created, TimeSpan.FromMilliseconds(each.TtlMs))),
                 now
             );
-            foreach (var (id, created, _, isImplicit, saved) in inherited)
+            foreach (var (id, created, _, isImplicit, saved) in leases)
             {
                 tenure.Expiries.Inherit(id, created, saved, isImplicit ? RowGrace : HolderGrace, now);
             }

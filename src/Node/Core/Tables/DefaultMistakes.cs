@@ -22,7 +22,7 @@ internal static class DefaultMistakes
 
     /// <summary>
     /// The words that only cause a warning, each with what its author probably meant. They can't be rejected, because
-    /// release 0.2.0 accepts them and existing definitions must stay valid.
+    /// stored definitions have them, and must stay valid.
     /// </summary>
     private static readonly Dictionary<string, string> _suspect = new(StringComparer.OrdinalIgnoreCase)
     {

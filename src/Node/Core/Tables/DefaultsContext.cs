@@ -9,9 +9,6 @@ namespace RaftCluster.Node.Core.Tables;
 /// <param name="Time">The leader's clock.</param>
 internal readonly record struct DefaultsContext(DateTimeOffset Time)
 {
-    /// <summary>The cluster's state version; 0 for a write that does not go through the log.</summary>
-    public int StateVersion { get; init; }
-
     /// <summary>The time as a row stores it: RFC 3339, UTC, in microseconds.</summary>
     public string Now => TimeText.Of(Time.UtcDateTime);
 

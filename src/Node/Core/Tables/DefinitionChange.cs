@@ -15,7 +15,7 @@ internal static class DefinitionChange
 {
     /// <summary>
     /// Lets a column keep its format (a refinement of its type, such as a time for a string) if the request omits that.
-    /// Older clients know no formats, and would otherwise remove them.
+    /// A program that knows no formats would otherwise remove them.
     /// </summary>
     public static ValidationError? KeepFormats(TableDefinition before, ref TableDefinition requested)
     {

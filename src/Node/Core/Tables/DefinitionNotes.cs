@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
 /// What the response to a table's definition says about the settings that the request has omitted. For example, a
-/// request without <c>sites</c> usually leaves a shared table shared. Releases differ in what an omission means, so the
+/// request without <c>sites</c> usually leaves a shared table shared. An omission can mean "keep" or "remove", so the
 /// node reports each case in which the caller may have expected something else.
 /// </summary>
 /// <param name="Kept">

@@ -11,11 +11,8 @@ internal static class DefinitionWriter
 {
     private enum Form
     {
-        /// <summary>The response about one table.</summary>
+        /// <summary>For a response.</summary>
         ForCaller,
-
-        /// <summary>An item of the list of tables. It writes quorums as numbers, which older clients need.</summary>
-        ForList,
 
         /// <summary>For other sites. It adds the details of the homes.</summary>
         ForSites,
@@ -26,9 +23,6 @@ internal static class DefinitionWriter
 
     public static void Write(Utf8JsonWriter json, TableDefinition definition) =>
         Write(json, definition, Form.ForCaller);
-
-    public static void WriteListed(Utf8JsonWriter json, TableDefinition definition) =>
-        Write(json, definition, Form.ForList);
 
     public static byte[] ForCaller(TableDefinition definition) => TextOf(definition, Form.ForCaller);
 
@@ -77,7 +71,7 @@ internal static class DefinitionWriter
         }
 
         SitesDefinition.Write(json, definition, stored: form == Form.Stored);
-        LeaderlessDefinition.Write(json, definition, numbersOnly: form == Form.ForList);
+        LeaderlessDefinition.Write(json, definition);
         HomeDefinition.Write(json, definition, withDetails: form is Form.ForSites or Form.Stored);
         if (definition.IsEnsured && form != Form.ForSites)
         {
@@ -170,7 +164,7 @@ internal static class DefinitionWriter
         // Some words, such as "newid", are rejected as a bare default because they are probably a mistake. A
         // definition that a caller has read must be accepted for a new table too, so they are wrapped for callers.
         var isRejected =
-            form is Form.ForCaller or Form.ForList
+            form == Form.ForCaller
             && value.RootElement.ValueKind == JsonValueKind.String
             && DefaultMistakes.IsRejected(value.RootElement.GetString()!);
         if (readsBackUnchanged && !isRejected)

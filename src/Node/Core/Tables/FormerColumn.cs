@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// <param name="IsOmitted">Whether a whole definition left it out, as an older program does unawares.</param>
 /// <param name="NullsUpTo">
 /// In a shared table that merges columns: the last revision with the column, if rows may have shown null in it without
-/// storing that, and otherwise 0. Null in other tables, and in the records of releases that did not store this.
+/// storing that, and otherwise 0. Null in other tables, and in a stored record that lacks it.
 /// </param>
 internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitted, long? NullsUpTo)
 {
@@ -84,7 +84,7 @@ internal sealed record FormerColumn(string Name, ValueKinds Values, bool IsOmitt
 
     /// <summary>
     /// Whether adding a column by name erases the old values under that name. Only an omitted column keeps them. One
-    /// without a record does not, as in the releases that kept no records.
+    /// without a record does not.
     /// </summary>
     public static bool StartsEmpty(TableDefinition before, string column, bool erases) =>
         before.Find(column) is null && (erases || before.FindFormer(column) is not { IsOmitted: true });

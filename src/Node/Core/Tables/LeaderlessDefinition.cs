@@ -135,11 +135,7 @@ internal static class LeaderlessDefinition
     /// Writes <c>leaderless</c> and <c>conflicts</c>. A table with a leader gets only the latter, and only if it is
     /// shared or has the rule merge.
     /// </summary>
-    /// <param name="numbersOnly">
-    /// Whether "all" is written as -1. The client of release 0.2.0 reads only numbers here, and would fail to list any
-    /// table if one had the word.
-    /// </param>
-    public static void Write(Utf8JsonWriter json, TableDefinition definition, bool numbersOnly)
+    public static void Write(Utf8JsonWriter json, TableDefinition definition)
     {
         if (definition.Leaderless is not { } settings)
         {
@@ -158,8 +154,8 @@ internal static class LeaderlessDefinition
             json.WriteNumber("partitions", settings.Partitions);
         }
 
-        WriteQuorum(json, "w", settings.W, numbersOnly);
-        WriteQuorum(json, "r", settings.R, numbersOnly);
+        WriteQuorum(json, "w", settings.W);
+        WriteQuorum(json, "r", settings.R);
         if (settings.Sloppy)
         {
             json.WriteBoolean("sloppy", true);
@@ -227,9 +223,9 @@ internal static class LeaderlessDefinition
     }
 
     // A majority (null) is the default, and is left out.
-    private static void WriteQuorum(Utf8JsonWriter json, string name, int? count, bool numbersOnly)
+    private static void WriteQuorum(Utf8JsonWriter json, string name, int? count)
     {
-        if (count == LeaderlessSettings.All && !numbersOnly)
+        if (count == LeaderlessSettings.All)
         {
             json.WriteString(name, "all");
         }
@@ -252,7 +248,7 @@ internal static class LeaderlessDefinition
             return null;
         }
 
-        // Accept -1 too, because a client that was sent "all" as that number sends it back.
+        // Accept -1 too, which is how the .NET client's constant for "all" arrives.
         count = WholeNumber.IntOf(json) is { } read && read is >= 1 or LeaderlessSettings.All ? read : null;
         return count is not null
             ? null

@@ -37,12 +37,7 @@ internal static class PatchInput
 
     /// <summary>Validates a patch, and fills it into an operation that so far has only its table and key.</summary>
     /// <returns>As <see cref="Read"/>.</returns>
-    public static ValidationError? Bind(
-        TableDefinition definition,
-        JsonElement json,
-        DefaultsContext defaults,
-        ref Operation.Patch patch
-    )
+    public static ValidationError? Bind(TableDefinition definition, JsonElement json, ref Operation.Patch patch)
     {
         var hasPaths = PathPatchInput.Matches(json);
         if (
@@ -53,21 +48,10 @@ internal static class PatchInput
             return error;
         }
 
-        // Three fields need a newer state version: Missing (PatchedDefaults), Hides (ShownValues), and MaxItems
-        // (BoundedPatches), which limits the size of a shared table's merged rows. A merge patch sets them only if the
-        // cluster has that version already, because raising it would prevent a downgrade. A path patch itself needs a
-        // newer version than all three, so it always may.
         List<byte> hiddenKinds = [];
-        var writable = Writable.At(hasPaths ? EntryFormats.OfPathPatches : defaults.StateVersion);
-        byte[] missing = [];
-        if (writable.PatchedDefaults)
-        {
-            missing = hasPaths
-                ? PathPatchInput.MissingFor(definition, json, hiddenKinds)
-                : MissingFor(definition, json, hiddenKinds);
-        }
-
-        var isBounded = writable.BoundedPatches && SharedLimits.IsBounded(definition);
+        var missing = hasPaths
+            ? PathPatchInput.MissingFor(definition, json, hiddenKinds)
+            : MissingFor(definition, json, hiddenKinds);
 
         // In a table with columns, a null in the patch sets the column to null. In a free table, which has no columns,
         // it removes the member. A MaxItems of 0 means no limit.
@@ -77,8 +61,8 @@ internal static class PatchInput
             HasPaths = hasPaths,
             KeepNulls = !definition.IsFree,
             Missing = missing,
-            Hides = writable.ShownValues ? hiddenKinds.ToArray() : default,
-            MaxItems = isBounded ? SharedLimits.MaxItems : 0,
+            Hides = hiddenKinds.ToArray(),
+            MaxItems = SharedLimits.IsBounded(definition) ? SharedLimits.MaxItems : 0,
         };
         return null;
     }

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// How many of its members can be given partitions: those whose weight, their share of the partitions, is above 0.
 /// </param>
 /// <param name="HasIdsLeft">Whether its revision is low enough to be the id of a placed table.</param>
-internal readonly record struct ClusterSize(int Voters, int Members, bool SupportsPlacement, bool HasIdsLeft = true);
+internal readonly record struct ClusterSize(int Voters, int Members, bool MayPlace, bool HasIdsLeft = true);
 
 /// <summary>
 /// Reads and validates the settings of a placed table: a table without a leader whose rows are each stored on <c>n</c>
@@ -62,9 +62,9 @@ internal static class PlacedDefinition
         ref LeaderlessSettings requested
     )
     {
-        // A new table is placed if its n is a number ("all" is stored as -1), and all members support placement. An
+        // A new table is placed if its n is a number ("all" is stored as -1), and the caller allows that. An
         // existing table stays as it is, and is placed if it has partitions.
-        var isPlaced = before is null ? requested.N > 0 && cluster.SupportsPlacement : before.Partitions > 0;
+        var isPlaced = before is null ? requested.N > 0 && cluster.MayPlace : before.Partitions > 0;
         var error = isPlaced ? CheckPlaced(before, cluster, requested) : CheckNotPlaced(before, cluster, requested);
         if (error is not null)
         {
@@ -173,13 +173,9 @@ internal static class PlacedDefinition
             );
         }
 
-        // A new table with a number as n gets here only if not all members support placement.
+        // A number as n gets here only if the table or the voters have changed since the request arrived.
         return requested.N > 0
-            ? new ValidationError(
-                path,
-                $"needs state version 5 to shard a table; until all members have that, n is {cluster.Voters}, the "
-                    + "number of voters"
-            )
+            ? new ValidationError(path, "can't be used to shard the table right now: send the request again")
             : new ValidationError(path, "requires a number for n: without one, every voter has all rows");
     }
 }

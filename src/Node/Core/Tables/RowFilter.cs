@@ -153,12 +153,6 @@ internal sealed record BoundFilter(
     /// </summary>
     public byte[][] Path { get; init; } = [];
 
-    /// <summary>
-    /// The oldest entry format whose readers give the filter's text this meaning. A subscription stores that text, and
-    /// an older leader would skip the events that it reads otherwise.
-    /// </summary>
-    public byte EntryFormat { get; init; }
-
     /// <inheritdoc cref="RowFilter.Accepts"/>
     public bool Accepts(ReadOnlySpan<byte> row)
     {

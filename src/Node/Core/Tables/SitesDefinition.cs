@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// does so.
 /// </summary>
 /// <param name="Edition">
-/// Increases when the list of sites changes, and with any change while a site has a release that knows no
+/// Increases when the list of sites changes, and with any change that is not recorded in
 /// <see cref="Changes"/>. All sites adopt the definition with the highest edition.
 /// </param>
 /// <param name="Since">The last revision before the sharing.</param>

@@ -72,16 +72,10 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         var canOnlyBeText = type == ColumnKind.String && !column!.Nullable && Comparison == Comparison.Equal;
         var matchesText = operand[0] != '"' && (type == ColumnKind.Any || canOnlyBeText);
 
-        // Release 0.4.0 takes dots as part of a name, null in a string column only as null, and a JSON string after a
-        // space as text with its quotes.
-        var isPaddedString = type == ColumnKind.Any && !Text.StartsWith('"') && Text.TrimStart().StartsWith('"');
-        var isNewSyntax = path.Length > 0 || (matchesText && canOnlyBeText) || isPaddedString;
-        var format = isNewSyntax ? EntryFormats.OfSubscriptionOptions : EntryFormats.OfSubscriptions;
         var name = column?.Utf8Name ?? Encoding.UTF8.GetBytes(Column);
         bound = new BoundFilter(name, column, Comparison, operand, matchesText ? Quote(Text) : null)
         {
             Path = [.. path.Select(Encoding.UTF8.GetBytes)],
-            EntryFormat = isDate ? EntryFormats.OfDateFilters : format,
         };
         return null;
     }

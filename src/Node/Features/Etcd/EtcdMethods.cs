@@ -58,7 +58,7 @@ internal sealed class EtcdMethods
         var access = new AccessRows(session, proposals, reads);
         AddUsers(
             new AuthService(api.Authenticator, passwords, headers, reads),
-            new UserService(api.Authenticator, passwords, headers, access, () => api.Consensus.StateVersion)
+            new UserService(api.Authenticator, passwords, headers, access)
         );
         AddRoles(new RoleService(headers, access));
         AssignAuditActions();

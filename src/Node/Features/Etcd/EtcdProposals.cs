@@ -38,22 +38,6 @@ internal sealed class EtcdProposals(NodeSession session)
     ) => ProposalPath.RunAsync(call, transaction, removesMany, call.Deadline, _conclude ??= Conclude);
 
     /// <summary>
-    /// Like <see cref="ProposeAsync"/>, but also works with a leader of version 0.1.0, which accepts no forwarded etcd
-    /// calls.
-    /// </summary>
-    public async ValueTask<(Outcome? Outcome, EtcdStatus? Status)> ProposeToAnyLeaderAsync(
-        ReadOnlyMemory<byte> transaction,
-        EtcdCall call,
-        bool removesMany
-    )
-    {
-        var result = await ProposeAsync(transaction, call, removesMany);
-        // With removesMany a follower forwards the whole etcd call, which such a leader rejects with NotCapable.
-        // Without it only the transaction is forwarded, which that leader accepts.
-        return removesMany && result.Status == EtcdStatus.NotCapable ? await ProposeAsync(transaction, call) : result;
-    }
-
-    /// <summary>
     /// Returns the status of a write that was rejected or forwarded as a whole. It records the revision of the leader's
     /// response in <c>Session</c>, so that later reads on this node wait for that write.
     /// </summary>

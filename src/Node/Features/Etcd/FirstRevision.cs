@@ -44,11 +44,6 @@ internal sealed class FirstRevision(NodeSession session, IStateMachine store, Et
             EntryCodec.EncodeTransaction(Compaction.Of(revision: 1, raises: true)),
             call
         );
-        // NotCapable means that some member runs a version that can't raise the revision directly.
-        if (status == EtcdStatus.NotCapable)
-        {
-            (outcome, status) = await GrantAndEndAsync(call);
-        }
 
         // A status with a response is no failure: the leader has listed the members, and so has reached revision 1.
         if (status is { Response: null } failure)
@@ -59,26 +54,5 @@ internal sealed class FirstRevision(NodeSession session, IStateMachine store, Et
         return await session.WaitForAsync(outcome?.Revision ?? 1, call.Deadline.Token)
             ? EtcdStatus.Ok
             : EtcdStatus.TimedOut;
-    }
-
-    /// <summary>
-    /// Creates revisions in a way that members of an earlier version support: it grants a lease and ends it at once,
-    /// which leaves nothing behind.
-    /// </summary>
-    private async ValueTask<(Outcome? Outcome, EtcdStatus? Status)> GrantAndEndAsync(EtcdCall call)
-    {
-        var granted = await proposals.ProposeAsync(
-            EntryCodec.EncodeTransaction(
-                Transaction.Of(new Operation.GrantLease(TtlMs: EtcdLimits.MinLease * 1000, Owner: null))
-            ),
-            call
-        );
-        // Term 0 marks the end as a revocation, which applies in any Raft term.
-        return granted.Outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted lease] }
-            ? await proposals.ProposeAsync(
-                EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([lease.Id], Term: 0))),
-                call
-            )
-            : granted;
     }
 }

@@ -9,8 +9,8 @@ internal sealed record Response(int Status, string Description, Body? Body, para
     public bool IsOfGetOnly { get; init; }
 
     /// <summary>
-    /// Whether the HEAD operation lists the body's type too, although it sends no body. Clients that were generated
-    /// from the document of release 0.1.0 have that type, and keep it this way.
+    /// Whether the HEAD operation lists the body's type too, although it sends no body. Generated clients have
+    /// that type in their signatures, and keep it this way.
     /// </summary>
     public bool IsTypedForHead { get; init; }
 

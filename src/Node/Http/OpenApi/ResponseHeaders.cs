@@ -46,12 +46,6 @@ internal static class ResponseHeaders
                 + "Raft-Site asked for. this-site: a shared table may lack other sites' writes. "
                 + "some-replicas: the replicas that responded may lack a write."
         ),
-        Header.Common(
-            HeaderNames.StateVersionRaised,
-            Int,
-            "The cluster's new state version (log entry format), if it was raised during this "
-                + "write. Members can no longer run a release that does not support it."
-        ),
     ];
 
     public static readonly Header WriteCount = Header.Common(

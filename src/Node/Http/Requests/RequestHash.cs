@@ -40,8 +40,8 @@ internal static class RequestHash
     }
 
     /// <summary>
-    /// The hash of the context of a resolution, and of the bounds that are empty or binary; null without those. All
-    /// releases must agree on <see cref="Of"/>, which lacks them: see <see cref="Api.RequestVariants"/>.
+    /// The hash of the context of a resolution, and of the bounds that are empty or binary; null without those. Stored
+    /// outcomes depend on <see cref="Of"/>, which lacks them: see <see cref="Api.RequestVariants"/>.
     /// </summary>
     public static Hash128? OfVariant(Call call)
     {

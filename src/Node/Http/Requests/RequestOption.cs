@@ -70,7 +70,6 @@ internal static class RequestOptionNames
         [HeaderNames.Conflicts] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Context] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Covers] = RequestOption.EchoedResponseHeader,
-        [HeaderNames.StateVersionRaised] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Tombstone] = RequestOption.EchoedResponseHeader,
         [HeaderNames.Copies] = RequestOption.EchoedResponseHeader,
         [HeaderNames.StandIns] = RequestOption.EchoedResponseHeader,

@@ -63,7 +63,7 @@ internal sealed class RequestOptions : CallerOptions
             }
             else if (name.Equals(HeaderNames.Hedge, StringComparison.OrdinalIgnoreCase))
             {
-                // Unlike an option, it is not forwarded, because an older leader would reject it.
+                // Unlike an option, it is not forwarded: this node checks it for the whole cluster.
                 if (values.ToString() != node.SessionHistory.FinalIncarnation)
                 {
                     return Problem.Malformed(

@@ -17,11 +17,7 @@ internal static class CacheHeaders
     public static void Set(Call call)
     {
         var headers = call.Response.Headers;
-        if (
-            call.Api.Options.OmitsCacheHeaders
-            || call.Route?.RightToRead == Right.None
-            || headers.CacheControl.Count > 0
-        )
+        if (call.Route?.RightToRead == Right.None || headers.CacheControl.Count > 0)
         {
             return;
         }

@@ -14,20 +14,6 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
     private LeadershipText? _leadership;
     private RevisionText? _revision;
     private long _lastRevision;
-    private bool _hasNewestStateVersion;
-
-    /// <summary>The state version; null once it is the newest, which spares later writes the log's lock.</summary>
-    public int? RaisableStateVersion()
-    {
-        if (_hasNewestStateVersion)
-        {
-            return null;
-        }
-
-        var version = consensus.StateVersion;
-        _hasNewestStateVersion = version == StateMachine.EntryCodec.Format;
-        return version;
-    }
 
     /// <summary>Sets the headers on a response.</summary>
     /// <param name="reached">The session token for the revision that the request read or created.</param>

@@ -100,7 +100,7 @@ internal static class TableSpec
                             "With a number, a new table is sharded: each row is stored on that many "
                                 + "members. Otherwise every voter has all rows. That also applies if n is "
                                 + "the number of voters and partitions is omitted, in a cluster with read "
-                                + "replicas or below state version 5."
+                                + "replicas."
                         ),
                         Optional(
                             "partitions",
@@ -111,14 +111,12 @@ internal static class TableSpec
                         Optional(
                             "w",
                             OneOf(Int.AtLeast(-1), Words("majority", "quorum", "all")),
-                            "How many disks must have a write; a majority when absent. "
-                                + "The list of tables shows all as -1."
+                            "How many disks must have a write; a majority when absent. " + "-1 means all."
                         ),
                         Optional(
                             "r",
                             OneOf(Int.AtLeast(-1), Words("majority", "quorum", "all")),
-                            "How many replicas must respond to a read; a majority when "
-                                + "absent. The list of tables shows all as -1."
+                            "How many replicas must respond to a read; a majority when " + "absent. -1 means all."
                         ),
                         Optional(
                             "ttl",

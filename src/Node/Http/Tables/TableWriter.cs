@@ -37,7 +37,7 @@ internal static class TableWriter
     {
         json.WriteStartObject();
         WriteName(json, table);
-        DefinitionWriter.WriteListed(json, table.Definition);
+        DefinitionWriter.Write(json, table.Definition);
         // Only the replicas of a table without a leader know its size.
         if (size is { } knownSize && table.Definition.Leaderless is null)
         {

@@ -1,6 +1,5 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Platform.Security;
 
 namespace RaftCluster.Tests.Node.Api.Access;
@@ -243,7 +242,7 @@ public sealed class CallerLimitTests : LimitedPair
     }
 
     [Fact]
-    public async Task Limits_need_state_version_6_and_a_token_that_is_no_site()
+    public async Task Limits_need_a_token_that_is_no_site()
     {
         await Leader.MakeTokenAsync("paris", "{'role':'site'}");
 
@@ -253,10 +252,6 @@ public sealed class CallerLimitTests : LimitedPair
             "limits",
             (await Leader.SendAsync("PUT /v1/tokens/rome {'role':'site','limits':{'open':1}}")).Field
         );
-        var token = new TokenRow(Right.Read, [], []);
-        Assert.Equal(EntryFormats.OfTransactions, token.Format);
-        Assert.Equal(6, (token with { Without = Capability.Leases }).Format);
-        Assert.Equal(6, (token with { Limits = CallerLimits.OfSignedInUser }).Format);
     }
 
     [Theory]

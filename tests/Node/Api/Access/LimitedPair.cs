@@ -30,7 +30,6 @@ public abstract class LimitedPair : IAsyncLifetime
         var (leader, follower) = await TestNode.PairAsync(options => options with { Security = security });
         foreach (var node in (TestNode[])[leader, follower])
         {
-            node.Consensus.StateVersion = EntryCodec.Format;
             node.Services.Accounts = new CallerAccounts(CallerAccounts.MaxCapacity, Clock);
         }
 

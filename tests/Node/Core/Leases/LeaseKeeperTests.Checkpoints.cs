@@ -13,7 +13,7 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task Row_of_thirty_days_ends_on_time_under_daily_failovers()
     {
-        await using var leader = await Leader.StartAsync(EntryCodec.Format);
+        await using var leader = await Leader.StartAsync();
         var id = leader.PutRow(TimeSpan.FromDays(30));
         for (var day = 1; day < 30; day++)
         {
@@ -31,7 +31,7 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task Distant_expiry_costs_one_entry_in_ten_seconds()
     {
-        await using var leader = await Leader.StartAsync(EntryCodec.Format);
+        await using var leader = await Leader.StartAsync();
         leader.PutRow(TimeSpan.FromHours(8000));
         await leader.CountAsync(10 * Second);
         var proposed = leader.Consensus.Proposed;
@@ -48,7 +48,7 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task Holder_gets_time_to_find_the_leader_but_failovers_do_not_add_up()
     {
-        await using var leader = await Leader.StartAsync(EntryCodec.Format);
+        await using var leader = await Leader.StartAsync();
         var (lease, row) = (await leader.GrantAsync(), leader.PutRow(Term));
         await leader.CountAsync(Term - Second);
         await leader.FailOverAsync();
@@ -64,7 +64,7 @@ public sealed partial class LeaseKeeperTests
     [Theory, InlineData(false), InlineData(true)]
     public async Task Renewal_or_wait_counts_after_a_failover(bool waits)
     {
-        await using var leader = await Leader.StartAsync(EntryCodec.Format);
+        await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
         await leader.CountAsync(4 * Second);
 
@@ -89,7 +89,7 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task Renewed_lease_is_saved_once_its_holder_is_quiet()
     {
-        await using var leader = await Leader.StartAsync(EntryCodec.Format);
+        await using var leader = await Leader.StartAsync();
         var id = leader.PutRow(60 * Second);
         await leader.Keeper.KeepAliveAsync(id, Cancellation);
 
@@ -102,10 +102,10 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task Renewal_is_not_acknowledged_while_the_log_has_the_old_deadline()
     {
-        await using var leader = await Leader.StartAsync(EntryCodec.Format);
+        await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
         await leader.CountAsync(Second);
-        var proposed = leader.Answer(new Proposal.Unknown("lost"));
+        var proposed = leader.Answer(new Proposal.Unknown("lost"), checkpoints: true);
         using var timeout = new CancellationTokenSource();
 
         var renewal = leader.Keeper.KeepAliveAsync(id, timeout.Token).AsTask();
@@ -118,7 +118,7 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task Delayed_checkpoint_does_not_undo_a_renewal()
     {
-        await using var leader = await Leader.StartAsync(EntryCodec.Format);
+        await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
         await leader.CountAsync(Second);
         var clock = leader.Clock;
@@ -135,7 +135,7 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task Restored_cluster_trusts_no_deadline_of_its_backup()
     {
-        await using var leader = await Leader.StartAsync(EntryCodec.Format);
+        await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
         await leader.CountAsync(4 * Second);
         await using var restored = new LeaseService(leader.Consensus, leader.Store, leader.Time) { Epoch = 2 };

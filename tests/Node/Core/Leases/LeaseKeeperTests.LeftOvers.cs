@@ -11,7 +11,7 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task Leases_of_a_dropped_table_end_in_batches_before_their_time()
     {
-        await using var leader = await Leader.StartAsync(EntryFormats.OfLazyDrops);
+        await using var leader = await Leader.StartAsync();
         leader.Consensus.Apply([PutWithTtl("other", 0)]);
 
         var dropped = FillAndDrop(leader, rows: (2 * LeaseService.MaxLeasesPerEntry) + 1);
@@ -25,7 +25,7 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task Left_over_lease_is_absent_at_once_and_ended_by_the_next_leader()
     {
-        await using var leader = await Leader.StartAsync(EntryFormats.OfLazyDrops);
+        await using var leader = await Leader.StartAsync();
         var proposed = leader.Answer(new Proposal.Overloaded());
         var last = FillAndDrop(leader, rows: LeaseService.MaxLeasesPerEntry * 2) - 1;
         await proposed.WaitAsync(Cancellation);
@@ -53,7 +53,6 @@ public sealed partial class LeaseKeeperTests
     /// <returns>The revision of the drop.</returns>
     private static long FillAndDrop(Leader leader, int rows)
     {
-        leader.Consensus.EntryFormat = EntryFormats.OfLazyDrops;
         leader.Consensus.Apply([.. Enumerable.Range(0, rows).Select(static row => PutWithTtl("t", row))]);
         var revision = leader.Store.Applied.Revision + 1;
         var first = Transaction.Of(new Operation.Delete(SystemTables.Tables, "t"u8.ToArray()));

@@ -55,7 +55,7 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task Read_only_node_rejects_just_the_renewals_that_need_an_entry()
     {
-        await using var leader = await Leader.StartAsync(stateVersion: 9);
+        await using var leader = await Leader.StartAsync();
         var saved = await leader.GrantAsync();
         await leader.CountAsync(LeaseService.CheckpointInterval);
         var unsaved = await leader.GrantAsync();
@@ -76,12 +76,12 @@ public sealed partial class LeaseKeeperTests
         leader.Keeper.Budget = 3 * RemovalMemory.OfLeasedRow(1);
         leader.Consensus.Apply([.. Enumerable.Range(0, 9).Select(key => Put(key, new LeaseChoice(id, 0)))]);
         var before = leader.Store.Applied.Revision;
-        leader.Consensus.BeforeProposal = () =>
+        leader.AnswerEnds(() =>
         {
-            leader.Consensus.BeforeProposal = null;
+            leader.Consensus.Answer = null;
             leader.Consensus.Apply(Put(1, default));
-            return Task.CompletedTask;
-        };
+            return null;
+        });
 
         leader.Time.Advance(Term);
 
@@ -97,11 +97,11 @@ public sealed partial class LeaseKeeperTests
     }
 
     [Fact]
-    public async Task A_sign_of_life_counts_from_when_it_came_and_is_not_logged()
+    public async Task A_sign_of_life_counts_from_when_it_came_and_is_not_a_write()
     {
         await using var leader = await Leader.StartAsync();
         var (kept, left) = (await leader.GrantAsync(), await leader.GrantAsync());
-        var proposed = leader.Consensus.Proposed;
+        var proposed = leader.Writes;
         leader.Time.Advance(Term / 2);
 
         // The proof comes later than the request.
@@ -112,29 +112,10 @@ public sealed partial class LeaseKeeperTests
         leader.Consensus.Leadership = leader.Consensus.Leadership;
 
         Assert.Equal(new LeaseResponse.Alive(Term, Term * 3 / 4), await asked);
-        Assert.Equal(proposed, leader.Consensus.Proposed);
+        Assert.Equal(proposed, leader.Writes);
         leader.Time.Advance(Term / 4);
         await leader.EndedAsync(left);
         Assert.Equal([kept], leader.Leases());
-    }
-
-    [Fact]
-    public async Task New_leader_gives_a_full_term_until_the_upgrade_is_finished()
-    {
-        await using var leader = await Leader.StartAsync();
-        var id = await leader.GrantAsync();
-        leader.Time.Advance(Term - Moment);
-
-        leader.Consensus.LoseLeader();
-        leader.Time.Advance(Term);
-        leader.Consensus.Lead();
-        await leader.LeadsAsync();
-
-        Assert.Equal(new LeaseResponse.Alive(Term, Term), await leader.Keeper.GetAsync(id, Cancellation));
-        leader.Time.Advance(Term - Moment);
-        Assert.Equal([id], leader.Leases());
-        leader.Time.Advance(Moment);
-        await leader.EndedAsync(id);
     }
 
     [Fact]
@@ -259,8 +240,9 @@ public sealed partial class LeaseKeeperTests
         await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
         var attempts = 0;
-        leader.Consensus.Answer = _ =>
-            Interlocked.Increment(ref attempts) == 1 ? new Proposal.Unknown("lost") : new Proposal.Overloaded();
+        leader.AnswerEnds(() =>
+            Interlocked.Increment(ref attempts) == 1 ? new Proposal.Unknown("lost") : new Proposal.Overloaded()
+        );
         await leader.AdvanceUntilAsync(() => Volatile.Read(ref attempts) > 0);
 
         while (Volatile.Read(ref attempts) < 100)
@@ -312,17 +294,19 @@ public sealed partial class LeaseKeeperTests
             Assert.IsType<LeaseResponse.Alive>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
         }
 
-        var (timers, proposed, revision) = (leader.Time.Made, leader.Consensus.Proposed, leader.Store.Applied.Revision);
-        // One timer ends leases, and one starts checkpoints.
-        Assert.InRange(leader.Time.Due.Count, 1, 2);
+        var (timers, proposed, revision) = (leader.Time.Made, leader.Writes, leader.Store.Applied.Revision);
+        var checkpoints = leader.Checkpoints;
+
+        // One timer ends leases, one starts checkpoints, and one bounds the checkpoint in flight.
+        Assert.InRange(leader.Time.Due.Count, 1, 3);
         leader.Time.Advance(Term / 2);
         var entries = (Many - kept.Count + LeaseService.MaxLeasesPerEntry - 1) / LeaseService.MaxLeasesPerEntry;
         await leader.Consensus.WaitForRevisionAsync(revision + entries, Cancellation);
 
         Assert.Equal(kept, leader.Leases());
-        Assert.Equal(entries, leader.Consensus.Proposed - proposed);
+        Assert.Equal(entries, leader.Writes - proposed);
         // One that bounds each proposal's time; none for a lease.
-        Assert.InRange(leader.Time.Made - timers, 0, entries);
+        Assert.InRange(leader.Time.Made - timers, 0, entries + leader.Checkpoints - checkpoints + 1);
     }
 
     [Fact]
@@ -354,7 +338,7 @@ public sealed partial class LeaseKeeperTests
             }
         }
 
-        var (proposed, revision) = (leader.Consensus.Proposed, leader.Store.Applied.Revision);
+        var (proposed, revision) = (leader.Writes, leader.Store.Applied.Revision);
         leader.Time.Advance(Term);
         await leader.AdvanceUntilAsync(() => leader.Leases().Count == 0, by: TimeSpan.Zero);
 
@@ -369,7 +353,7 @@ public sealed partial class LeaseKeeperTests
 
         // The rows, and each lease's own.
         Assert.Equal(rows.Sum() + rows.Length, changes.Sum());
-        Assert.Equal(leader.Consensus.Proposed - proposed, changes.Count);
+        Assert.Equal(leader.Writes - proposed, changes.Count);
         Assert.True(changes.Count < rows.Length);
         Assert.All(changes, count => Assert.InRange(count, 1, LeaseRecord.MaximumRows + rows.Length));
     }
@@ -398,6 +382,8 @@ public sealed partial class LeaseKeeperTests
     private sealed partial class Leader : IAsyncDisposable
     {
         private readonly TemporaryFolder _folder = new();
+        private int _writes;
+        private int _checkpoints;
 
         private Leader()
         {
@@ -406,7 +392,13 @@ public sealed partial class LeaseKeeperTests
             Consensus = new TestConsensus(member, [member], Store, Time);
             Keeper = new LeaseService(Consensus, Store, Time, failed => Assert.Fail(failed.Message));
             Store.LeaseListener = Keeper;
+            Consensus.Proposing = one => Interlocked.Increment(ref IsCheckpoint(one) ? ref _checkpoints : ref _writes);
         }
+
+        /// <summary>How many proposals there were besides the checkpoints, which run in the background.</summary>
+        public int Writes => Volatile.Read(ref _writes);
+
+        public int Checkpoints => Volatile.Read(ref _checkpoints);
 
         public ManualTime Time { get; } = new();
 
@@ -416,10 +408,9 @@ public sealed partial class LeaseKeeperTests
 
         public LeaseService Keeper { get; }
 
-        public static async Task<Leader> StartAsync(int stateVersion = 0)
+        public static async Task<Leader> StartAsync()
         {
             var leader = new Leader();
-            leader.Consensus.StateVersion = stateVersion;
             leader.Keeper.Start();
             leader.Consensus.Lead();
             await leader.LeadsAsync();
@@ -462,18 +453,25 @@ public sealed partial class LeaseKeeperTests
 
         public Task EndedAsync(long id) => Keeper.WhenEnded(id).WaitAsync(Cancellation);
 
-        /// <summary>Answers every proposal so.</summary>
+        /// <summary>Answers every proposal so, but a checkpoint only if <paramref name="checkpoints"/> is set.</summary>
         /// <returns>Completes with the first one.</returns>
-        public Task Answer(Proposal answer)
+        public Task Answer(Proposal answer, bool checkpoints = false)
         {
             var proposed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            Consensus.Answer = _ =>
+            Consensus.Answer = one => checkpoints || !IsCheckpoint(one) ? Respond() : null;
+            return proposed.Task;
+
+            Proposal Respond()
             {
                 proposed.TrySetResult();
                 return answer;
-            };
-            return proposed.Task;
+            }
         }
+
+        public void AnswerEnds(Func<Proposal?> answer) => Consensus.Answer = one => IsCheckpoint(one) ? null : answer();
+
+        private static bool IsCheckpoint(ReadOnlyMemory<byte> transaction) =>
+            transaction.Span.IndexOf("lease-clock\0"u8) >= 0;
 
         /// <summary>Lets time go on until it is so: whoever waits for the clock may not have begun to yet.</summary>
         public async Task AdvanceUntilAsync(Func<bool> isSo, TimeSpan? by = null)

@@ -3,7 +3,6 @@ using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Documents;
 using RaftCluster.Node.Platform.Security;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Features.Documents;
@@ -160,18 +159,6 @@ public sealed class DocumentAccessTests : IAsyncLifetime
         _calendar.Advance(TimeSpan.FromHours(1));
 
         Assert.NotEqual(200, (await LogInAsync("pw")).Status);
-    }
-
-    [Fact]
-    public async Task Token_with_an_end_date_needs_the_newest_state_version()
-    {
-        var formats = new List<int>();
-        _leader.Consensus.Proposing = transaction => formats.Add(EntryCodec.FormatOf(transaction.Span));
-
-        await MakeAsync("a", """{"role":"read"}""");
-        await MakeAsync("b", """{"role":"read","ttl":"1h"}""");
-
-        Assert.Equal([EntryFormats.OfTransactions, EntryFormats.OfTokenExpiry], formats);
     }
 
     [Theory]

@@ -1,10 +1,8 @@
 using Google.Protobuf;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Etcd;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Node.Platform.Rpc;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Features.Etcd;
@@ -191,22 +189,6 @@ public sealed class LeaseTests
             EtcdStatus.TooLongLease,
             await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = EtcdLimits.MaxLease + 1 })
         );
-    }
-
-    [Fact]
-    public async Task With_members_of_an_earlier_version_ids_are_given_and_not_chosen()
-    {
-        await using var node = await TestNode.LeaderAsync();
-        var client = new EtcdClient(node);
-        node.Consensus.Answer = transaction =>
-            EntryCodec.FormatOf(transaction.Span) > 3 ? new Proposal.TooNew(4, 3) : null;
-
-        var refusal = await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { ID = 5, TTL = 60 });
-        Assert.Equal(
-            (StatusCode.Unimplemented, true),
-            (refusal.Code, refusal.Text.Contains("when all members run this version", StringComparison.Ordinal))
-        );
-        Assert.InRange(await GrantAsync(client, id: 0), 1, 4);
     }
 
     private static async Task<long> GrantAsync(EtcdClient client, long id) =>

@@ -36,7 +36,6 @@ public sealed class RoleTests : IAsyncLifetime
                 },
             }
         );
-        _node.Consensus.StateVersion = EntryCodec.Format;
         (_root, _ann) = (new EtcdClient(_node, ("token", Admin)), new EtcdClient(_node, ("token", $"ann.{Secret}")));
         await DoAsync("UserAdd", new AuthUserAddRequest { Name = "ann", Password = Secret });
     }
@@ -71,17 +70,6 @@ public sealed class RoleTests : IAsyncLifetime
         }
 
         async Task<int> StatusAsync(string path) => (await _node.GetAsync(path, bearer)).Status;
-    }
-
-    [Fact]
-    public async Task User_is_stored_in_the_older_form_during_an_upgrade()
-    {
-        _node.Consensus.StateVersion = _node.Consensus.MaxStateVersion = 8;
-
-        await DoAsync("UserAdd", new AuthUserAddRequest { Name = "bob", Password = Secret });
-
-        var stored = await _node.GetAsync("/v1/tables/$tokens/rows/bob", $"Authorization: Bearer {Admin}");
-        Assert.Equal(["role", "sha256"], stored.Json.EnumerateObject().Select(field => field.Name));
     }
 
     [Fact]
@@ -378,28 +366,6 @@ public sealed class RoleTests : IAsyncLifetime
             EtcdStatus.InvalidToken,
             await new EtcdClient(_node, ("token", token)).FailAsync("Auth/UserGet", look)
         );
-    }
-
-    [Fact]
-    public async Task Roles_and_short_passwords_wait_for_state_version_5()
-    {
-        Needs.NoWine("PBKDF2");
-        await DoAsync("RoleAdd", new AuthRoleAddRequest { Name = "app" });
-        _node.Consensus.StateVersion = 4;
-        var formats = new List<int>();
-        _node.Consensus.Answer = transaction =>
-        {
-            formats.Add(EntryCodec.FormatOf(transaction.Span));
-            return new Proposal.TooNew(5, 4);
-        };
-
-        var refusal = await _root.FailAsync("Auth/RoleAdd", new AuthRoleAddRequest { Name = "other" });
-        await _root.FailAsync("Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = "ann", Role = "app" });
-        await _root.FailAsync("Auth/UserAdd", new AuthUserAddRequest { Name = "bob", Password = "1" });
-        await _root.FailAsync("Auth/UserAdd", new AuthUserAddRequest { Name = "bob", Password = Secret });
-
-        Assert.Contains("state version 5", refusal.Text, StringComparison.Ordinal);
-        Assert.Equal([true, true, true, false], formats.Select(format => format == 5));
     }
 
     [Fact]

@@ -1,6 +1,5 @@
 using RaftCluster.Client;
 using RaftCluster.Node.Features.SignIn;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Client;
 using RaftCluster.Tests.Node.Http;
 
@@ -174,20 +173,6 @@ public sealed class IssuerTests : SignInFixture
         var issuer = Leader.Services.Get<IssuerKeys>().Issuers.Current.Named("shop")!;
 
         Assert.Equal(expected.Replace('\'', '"'), System.Text.Encoding.UTF8.GetString(issuer.ToJson()));
-        Assert.Equal(EntryFormats.OfIssuers, EntryCodec.FormatOf(issuer.EncodePut()));
-    }
-
-    [Theory]
-    [InlineData("{'otherAudiences':[]}")]
-    [InlineData("{'rules':[{'role':'read','encode':false}]}")]
-    [InlineData("{'rules':[{'role':'read','when':{'scope~word':'a'}}]}")]
-    public async Task Definition_that_older_nodes_reject_needs_a_newer_format(string patch)
-    {
-        await DefineAsync(patch);
-
-        var issuer = Leader.Services.Get<IssuerKeys>().Issuers.Current.Named("shop")!;
-
-        Assert.Equal(EntryFormats.OfIssuerOptions, EntryCodec.FormatOf(issuer.EncodePut()));
     }
 
     [Fact]

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Subscriptions;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Subscriptions.TestWorker;
 
@@ -16,7 +15,6 @@ public sealed class FailingKeyTests : IAsyncLifetime
     {
         _node = await TestNode.LeaderAsync();
         _node.Consensus.Clock = _clock;
-        _node.Consensus.StateVersion = EntryFormats.OfSubscriptionInfo;
     }
 
     public ValueTask DisposeAsync() => _node.DisposeAsync();

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Platform.Budgets;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 using RaftCluster.Tests.StateMachine;
 
@@ -168,7 +167,7 @@ public sealed class ProgressWriterTests
         switch (random.Next(200))
         {
             case < 40:
-                ledger.Window.ParkBlockedLanes(Writable.At(9));
+                ledger.Window.ParkBlockedLanes();
                 break;
             case < 44:
                 ledger.Resume();

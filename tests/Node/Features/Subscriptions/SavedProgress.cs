@@ -23,7 +23,7 @@ internal sealed class SavedProgress(Ledger ledger)
 
     public void Save(HashSet<PendingEvent>? becomingLetters = null, bool isApplied = true, bool isConfirmed = true)
     {
-        var (part, content) = _writer.Encode(ledger, becomingLetters ?? [], EntryFormats.OfProgressDeltas);
+        var (part, content) = _writer.Encode(ledger, becomingLetters ?? []);
         if (!isApplied)
         {
             return;

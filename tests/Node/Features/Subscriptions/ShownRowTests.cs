@@ -1,5 +1,4 @@
 using System.Text.Json;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Subscriptions.TestWorker;
 
@@ -22,7 +21,6 @@ public sealed class ShownRowTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _node = await TestNode.LeaderAsync();
-        _node.Consensus.StateVersion = EntryFormats.OfSubscriptionInfo;
         await _node.ExpectAsync(201, "PUT", Table, OldColumns);
         await _node.ExpectAsync(201, "PUT", $"{Table}/rows/u1", """{"name":"A","salary":7}""");
     }

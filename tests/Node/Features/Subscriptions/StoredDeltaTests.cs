@@ -20,7 +20,6 @@ public sealed class StoredDeltaTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         (_node, _follower) = await TestNode.PairAsync();
-        _node.Consensus.StateVersion = _follower.Consensus.StateVersion = EntryFormats.OfProgressDeltas;
     }
 
     public async ValueTask DisposeAsync()
@@ -61,21 +60,20 @@ public sealed class StoredDeltaTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Older_state_version_keeps_its_form_until_the_upgrade()
+    public async Task Progress_that_was_stored_without_deltas_is_continued()
     {
-        _node.Consensus.StateVersion = EntryFormats.OfSubscriptions;
-        var newest = 0;
-        _node.Consensus.Proposing = one => newest = Math.Max(newest, EntryCodec.FormatOf(one.Span));
         await BeginAsync();
         var held = await WorkAsync();
-        Assert.Equal((EntryFormats.OfSubscriptions, 1), (newest, StoredFormat()));
+        _node.Consensus.LoseLeader();
+        var whole = new Operation.SaveProgress("s", ProgressPart.Position, ProgressIn(_node.Store).ToArray());
+        _node.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of(whole)));
+        Assert.Equal(1, StoredFormat());
 
-        _node.Consensus.StateVersion = EntryFormats.OfProgressDeltas;
+        _node.Consensus.Lead();
         await _node.SettleAsync(held);
         _ = await WorkAsync();
 
-        Assert.Equal((EntryFormats.OfProgressDeltas, 3), (newest, StoredFormat()));
-        Assert.Equal(Waiting + 3, ProgressIn(_node.Store).Open.Length);
+        Assert.Equal((3, Waiting + 3), (StoredFormat(), ProgressIn(_node.Store).Open.Length));
     }
 
     [Fact]

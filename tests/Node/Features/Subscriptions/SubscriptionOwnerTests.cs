@@ -35,7 +35,6 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
         await File.WriteAllTextAsync(file, Admin.Split(' ')[^1], TestContext.Current.CancellationToken);
         var security = new NodeSecurity(null, AdminTokens.Open(file, TimeProvider.System, NullLogger.Instance));
         _node = await TestNode.LeaderAsync(options => options with { Security = security });
-        _node.Consensus.StateVersion = EntryFormats.OfSubscriptionInfo;
         _reader = await TokenAsync("reader", "read");
     }
 
@@ -144,15 +143,13 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
     [Fact]
     public async Task Subscription_of_an_older_state_version_keeps_its_ids_and_its_users()
     {
-        _node.Consensus.StateVersion = EntryFormats.OfSubscriptions;
         _node.Consensus.HistoryId = 0x3f9cUL << 48;
-        await _node.ExpectAsync(201, "PUT", One, Queue, _reader);
+        await _node.CreateWithoutInfoAsync(() => _node.SendAsync("PUT", One, Queue, _reader));
         using (var rows = _node.Store.Read())
         {
             Assert.Equal(0, rows.SizeOf(SystemTables.SubscriptionInfo).Rows);
         }
 
-        _node.Consensus.StateVersion = EntryFormats.OfSubscriptionInfo;
         var put = await _node.PutAsync("app/1", "v", Admin);
         await _node.ExpectAsync(200, "POST", $"{One}/replay", """{"from":1}""", _reader);
         await _node.ExpectAsync(200, "PUT", One, """{"owner":"reader",""" + Queue[1..], Admin);

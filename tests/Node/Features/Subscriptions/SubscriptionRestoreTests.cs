@@ -22,7 +22,6 @@ public sealed class SubscriptionRestoreTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _node = await TestNode.LeaderAsync();
-        _node.Consensus.StateVersion = EntryFormats.OfSubscriptionInfo;
         _node.Subscriptions.Pusher = new TestPusher();
     }
 
@@ -114,10 +113,9 @@ public sealed class SubscriptionRestoreTests : IAsyncLifetime
     [Fact]
     public async Task Start_that_an_older_state_version_did_not_record_is_lost()
     {
-        _node.Consensus.StateVersion = EntryFormats.OfSubscriptions;
         await PutAsync("a");
         await BackUpAsync();
-        await _node.SubscribeAsync("""{"from":1}""");
+        await _node.CreateWithoutInfoAsync(() => _node.SendAsync("PUT", One, """{"from":1}"""));
         var point = Revision;
         await PutAsync("b");
 

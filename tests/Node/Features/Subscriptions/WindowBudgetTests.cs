@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Platform.Budgets;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Tests.Node.Features.Subscriptions;
@@ -94,7 +93,7 @@ public sealed class WindowBudgetTests
             Assert.InRange(steps, 0, 100_000);
             ledger.RecordWorker();
             Read(ledger.Window, lanes, random.Next(1, 60));
-            ledger.Window.ParkBlockedLanes(Writable.At(9));
+            ledger.Window.ParkBlockedLanes();
             parkings += ledger.Window.Parked.Count;
 
             // Lane 0 has half of all events, and fails until every other lane is through.
@@ -142,17 +141,15 @@ public sealed class WindowBudgetTests
 
         Assert.InRange(failed, EventWindow.MaxEvents + 1, EventWindow.MaxWaitingKeys);
         Assert.InRange(pool.Used, 0, pool.Maximum / 2);
-        ledger.Window.ParkBlockedLanes(Writable.At(9));
+        ledger.Window.ParkBlockedLanes();
         Assert.NotNull(ledger.BlockReason);
         ledger.Resume();
         Assert.Null(ledger.BlockReason);
         Assert.Equal(0, ledger.Window.Lanes.WaitingKeyBytes);
     }
 
-    [Theory]
-    [InlineData(8, 10_000, true)]
-    [InlineData(9, 20_000, false)]
-    public void Failures_block_only_when_the_version_parks_no_more_lanes(byte version, int parked, bool isBlocked)
+    [Fact]
+    public void Many_failing_keys_are_parked_and_do_not_block()
     {
         const int Keys = 20_000;
         var budget = new WindowBudget(new MemoryBudget("windows", 1 << 30));
@@ -171,11 +168,11 @@ public sealed class WindowBudgetTests
             if (ledger.Window.IsFull)
             {
                 Assert.Null(ledger.BlockReason);
-                ledger.Window.ParkBlockedLanes(Writable.At(version));
+                ledger.Window.ParkBlockedLanes();
             }
         }
 
-        Assert.Equal((parked, isBlocked), (ledger.Window.Parked.Count, ledger.BlockReason is not null));
+        Assert.Equal((Keys, false), (ledger.Window.Parked.Count, ledger.BlockReason is not null));
     }
 
     [Fact]

@@ -89,14 +89,12 @@ public sealed class ConflictTests
     }
 
     [Theory]
-    [InlineData(8, "Accept: */*", 409)]
-    [InlineData(9, "Accept: */*", 409)]
-    [InlineData(9, "If-None-Match: *", 412)]
-    public async Task Resolution_does_not_replay_the_failure_of_a_plain_write(int version, string header, int status)
+    [InlineData("Accept: */*", 409)]
+    [InlineData("If-None-Match: *", 412)]
+    public async Task Resolution_does_not_replay_the_failure_of_a_plain_write(string header, int status)
     {
         const string Key = "Idempotency-Key: k";
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = version;
         await ConflictAsync(node, isShared: true, "prompt");
         var resolve = $"Raft-Resolve: {(await node.GetAsync($"{Row}?conflicts=true")).Json.GetProperty("context")}";
         Assert.Equal(status, (await node.SendAsync("PUT", Row, "{}", Key, header)).Status);
@@ -239,10 +237,7 @@ public sealed class ConflictTests
         var record = new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(VersionVector.Empty, [version]));
         Assert.IsType<Proposal.Done>(
             await node.Consensus.ProposeAsync(
-                EntryCodec.EncodeTransactionWithFormat(
-                    EntryFormats.OfLeaderless,
-                    Transaction.Of(new Operation.MergeRow("t", record.ToArray()))
-                ),
+                EntryCodec.EncodeTransaction(Transaction.Of(new Operation.MergeRow("t", record.ToArray()))),
                 Durability.Quorum,
                 TestContext.Current.CancellationToken
             )

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using Google.Protobuf;
 using RaftCluster.Node.Features.Etcd.Messages;
-using RaftCluster.Node.Platform.Rpc;
 using RaftCluster.Tests.Node.Features.Etcd;
 
 namespace RaftCluster.Tests.Node.Http.Rows;
@@ -163,20 +162,6 @@ public sealed class AnyKeyTests
             ("/w==", "9223372036854775807"),
             (change.GetProperty("key64").GetString(), change.GetProperty("leaseText").GetString())
         );
-    }
-
-    [Fact]
-    public async Task Before_all_members_have_this_version_a_long_key_is_rejected_in_words()
-    {
-        await using var node = await TestNode.LeaderAsync();
-        node.Consensus.Answer = _ => new RaftCluster.Node.Consensus.Proposal.TooNew(4, 3);
-        var refusal = await new EtcdClient(node).FailAsync(
-            "KV/Put",
-            new PutRequest { Key = ByteString.CopyFromUtf8(new string('k', 1025)) }
-        );
-        Assert.Equal(StatusCode.Unimplemented, refusal.Code);
-        Assert.Contains("until all members run this version", refusal.Text, StringComparison.Ordinal);
-        Assert.Equal(501, (await node.SendAsync("PUT", $"/v1/kv/{new string('k', 1025)}", "v")).Status);
     }
 
     private static IEnumerable<string?> KeysOf(string json, string list) =>

@@ -10,34 +10,22 @@ public sealed class LargeWriteTests
     private const string PutOne = """{"op":"put","key":"a0010","value":"new"}""";
 
     [Theory]
-    [InlineData("/v1/txn", $$"""{"then":[{{DeleteAll}},{{PutOne}}]}""", "a0010", 413)]
+    [InlineData("/v1/txn", $$"""{"then":[{{DeleteAll}},{{PutOne}}]}""", "a0010")]
     [InlineData(
         "/v1/txn",
         $$"""{"if":[{"key":"b","exists":true}],"then":[],"else":[{{DeleteAll}},{{PutOne}}]}""",
-        "a0010",
-        413
+        "a0010"
     )]
-    [InlineData("/v1/batch", $$"""{"items":[{"then":[{{DeleteAll}},{{PutOne}}]}]}""", "a0010", 200)]
+    [InlineData("/v1/batch", $$"""{"items":[{"then":[{{DeleteAll}},{{PutOne}}]}]}""", "a0010")]
     [InlineData(
         "/v3/kv/txn",
         """{"success":[{"request_delete_range":{"key":"YQ==","range_end":"Yg=="}},{"request_put":{"key":"Yg=="}}]}""",
-        "b",
-        429
+        "b"
     )]
-    public async Task Range_beside_a_put_is_cleared_from_state_version_9(
-        string path,
-        string body,
-        string left,
-        int statusBefore
-    )
+    public async Task Range_beside_a_put_is_cleared(string path, string body, string left)
     {
         await using var node = await StartAsync();
         node.Consensus.Do([.. Enumerable.Range(0, 1_200).Select(static at => Put($"a{at:d4}"))]);
-        node.Consensus.StateVersion = 8;
-        var rejected = await node.SendAsync("POST", path, body);
-        Assert.Contains("--max-write-work 100", rejected.Text, StringComparison.Ordinal);
-        Assert.Equal(statusBefore, rejected.Status);
-        node.Consensus.StateVersion = 9;
 
         var done = await node.SendAsync("POST", path, body);
 

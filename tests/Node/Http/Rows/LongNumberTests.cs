@@ -140,7 +140,6 @@ public sealed class LongNumberTests
     private static async Task<TestNode> StartAsync(string table)
     {
         var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = EntryFormats.OfBranches;
         Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t", table)).Status);
         return node;
     }

@@ -1,8 +1,6 @@
 using System.Text.Json;
 using Google.Protobuf;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Etcd.Messages;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.Etcd;
 
 namespace RaftCluster.Tests.Node.Http.Rows;
@@ -81,23 +79,12 @@ public sealed class RangeTests
         Assert.Equal("", Keys(await node.GetAsync("/v1/kv")));
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)] // Then some member can't apply what removes them together.
-    public async Task Any_number_of_rows_is_removed_in_one_revision(bool isOlder)
+    [Fact]
+    public async Task Any_number_of_rows_is_removed_in_one_revision()
     {
         await using var node = await TestNode.LeaderAsync();
         var before = await FillAsync(node, """{"op":"put","key":"many/KEY","value":"v"}""");
         await node.PutAsync("stays", "v");
-        if (isOlder)
-        {
-            node.Consensus.Answer = transaction =>
-            {
-                node.Consensus.Answer = null;
-                Assert.Equal(EntryFormats.OfClearings, EntryCodec.FormatOf(transaction.Span));
-                return new Proposal.TooNew(4, 3);
-            };
-        }
 
         var gone = await node.SendAsync("DELETE", "/v1/kv?prefix=many/");
 
@@ -105,7 +92,7 @@ public sealed class RangeTests
             (200, before + 2, 1_200),
             (gone.Status, gone.Revision, gone.Json.GetProperty("deleted").GetInt64())
         );
-        Assert.Equal(isOlder, node.Store.IsSettled);
+        Assert.False(node.Store.IsSettled);
         Assert.Equal("stays", Keys(await node.GetAsync("/v1/kv")));
         Assert.Equal(
             1_200,

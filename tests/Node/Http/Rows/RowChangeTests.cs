@@ -320,7 +320,6 @@ public sealed class RowChangeTests
     private static async Task<TestNode> StartAsync(string definition)
     {
         var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfBranches;
         Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t", definition)).Status);
         return node;
     }

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.Sites;
 
@@ -36,17 +35,6 @@ public sealed class TouchTests
         await node.WriteAsync("PUT", "/v1/kv/a", "v");
 
         Assert.Equal((status, 0), ((await node.SendAsync("PATCH", target, body)).Status, LeasesOf(node)));
-    }
-
-    [Fact]
-    public async Task Touch_does_not_reach_nodes_below_state_version_7()
-    {
-        await using var node = await TestNode.LeaderAsync();
-        await node.WriteAsync("PUT", "/v1/kv/a", "v");
-        node.Consensus.Answer = transaction =>
-            EntryCodec.FormatOf(transaction.Span) > 6 ? new Proposal.TooNew(7, 6) : null;
-
-        Assert.Contains("version 7", (await node.SendAsync("PATCH", "/v1/kv/a?ttl=1h")).Text, StringComparison.Ordinal);
     }
 
     private static int LeasesOf(TestNode node)

@@ -1,4 +1,3 @@
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.Sites;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
@@ -12,13 +11,12 @@ public sealed class AddedColumnTests
         """{"columns":[{"name":"n","type":"number"},{"name":"h","type":"object","default":{"d":1,"e":{"f":1}}}]}""";
 
     [Theory]
-    [InlineData(5, """{"b":2}""", """{"d":1,"e":{"f":1},"b":2}""")]
-    [InlineData(5, """{"d":null}""", """{"e":{"f":1}}""")]
-    [InlineData(5, """{"e":{"g":2}}""", """{"d":1,"e":{"f":1,"g":2}}""")]
-    [InlineData(4, """{"b":2}""", """{"b":2}""")]
-    public async Task Patch_keeps_the_other_members_of_a_default(int version, string change, string expected)
+    [InlineData("""{"b":2}""", """{"d":1,"e":{"f":1},"b":2}""")]
+    [InlineData("""{"d":null}""", """{"e":{"f":1}}""")]
+    [InlineData("""{"e":{"g":2}}""", """{"d":1,"e":{"f":1,"g":2}}""")]
+    public async Task Patch_keeps_the_other_members_of_a_default(string change, string expected)
     {
-        await using var node = await StartWithOldRowsAsync(version);
+        await using var node = await StartWithOldRowsAsync();
         var patch = $$"""{"h":{{change}} }""";
 
         await node.WriteAsync("PATCH", $"{Table}/rows/a", patch, "Content-Type: application/merge-patch+json");
@@ -34,7 +32,7 @@ public sealed class AddedColumnTests
     [Fact]
     public async Task Member_of_a_default_that_a_patch_has_removed_stays_away()
     {
-        await using var node = await StartWithOldRowsAsync(EntryFormats.OfPatchedDefaults);
+        await using var node = await StartWithOldRowsAsync();
 
         foreach (var patch in new[] { """{"h":{"e":null}}""", """{"h":{"b":2}}""" })
         {
@@ -50,7 +48,6 @@ public sealed class AddedColumnTests
     public async Task Add_goes_on_from_the_default_that_hides_an_old_value(string hidden)
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = EntryFormats.OfHiddenSummands;
         await node.WriteAsync(
             "PUT",
             Table,
@@ -69,10 +66,9 @@ public sealed class AddedColumnTests
         Assert.Equal("11", await ColumnAsync(node, "a"));
     }
 
-    private static async Task<TestNode> StartWithOldRowsAsync(int version)
+    private static async Task<TestNode> StartWithOldRowsAsync()
     {
         var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = version;
         await node.WriteAsync("PUT", Table, Before);
         await node.SetAsync("a", """{"n":1}""");
         await node.SetAsync("b", """{"n":1}""");

@@ -1,29 +1,11 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Http.Tables;
 
-/// <summary>Definitions and rows as the programs of earlier releases send them.</summary>
+/// <summary>Definitions and rows that omit settings, or that are read and sent back.</summary>
 public sealed class EarlierDefinitionTests
 {
     private const string Table = "/v1/tables/t";
-
-    [Theory]
-    [InlineData("""{"leaderless":{"n":1}}""")]
-    [InlineData("""{"leaderless":{},"conflicts":"merge"}""")]
-    [InlineData("""{"leaderless":{"n":"all","w":1,"r":1,"sloppy":true},"conflicts":"record"}""")]
-    public async Task Definition_of_release_2_keeps_the_way_back(string definition)
-    {
-        await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = 4;
-        var formats = new List<int>();
-        node.Consensus.Proposing = transaction => formats.Add(EntryCodec.FormatOf(transaction.Span));
-
-        Assert.Equal(201, (await node.SendAsync("PUT", Table, definition)).Status);
-        Assert.Equal(200, (await node.SendAsync("PUT", Table, definition)).Status);
-
-        Assert.Equal(4, formats.Max());
-    }
 
     [Theory]
     [InlineData("""{"n":1}""", true)]
@@ -32,7 +14,6 @@ public sealed class EarlierDefinitionTests
     public async Task Number_as_n_places_a_table_in_a_cluster_of_voters(string terms, bool isPlaced)
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = EntryFormats.OfPlacement;
         Assert.Equal(201, (await node.SendAsync("PUT", Table, $$"""{"leaderless":{{terms}} }""")).Status);
 
         var again = await node.SendAsync("PUT", Table, """{"leaderless":{}}""");
@@ -46,7 +27,6 @@ public sealed class EarlierDefinitionTests
     public async Task Number_of_the_voters_puts_no_rows_on_a_read_replica()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = EntryFormats.OfPlacement;
         var replica = new ConfiguredMember(node.Self with { Id = "replica" }, MemberRole.Learner, Promotion.Never);
         node.Consensus.Shown = status => status with { Members = [.. status.Members, new(replica, null, null)] };
 
@@ -57,16 +37,16 @@ public sealed class EarlierDefinitionTests
     }
 
     [Fact]
-    public async Task List_of_tables_has_numbers_as_quorums_and_can_be_put_again()
+    public async Task Quorum_of_minus_one_means_all_and_is_listed_so()
     {
         await using var node = await TestNode.LeaderAsync();
-        await node.SendAsync("PUT", Table, """{"leaderless":{"w":"all","r":1}}""");
+        await node.SendAsync("PUT", Table, """{"leaderless":{"w":-1,"r":1}}""");
 
         var items = (await node.GetAsync("/v1/tables")).Json.GetProperty("items");
         var listed = items[1].GetProperty("leaderless").GetRawText();
         await node.SendAsync("PUT", "/v1/tables/copy", $$"""{"leaderless":{{listed}} }""");
 
-        Assert.Equal("""{"w":-1,"r":1}""", listed);
+        Assert.Equal("""{"w":"all","r":1}""", listed);
         Assert.Contains(
             """{"w":"all","r":1}""",
             (await node.GetAsync("/v1/tables/copy")).Text,

@@ -44,11 +44,15 @@ public sealed class FormerColumnTests
     public async Task Dropped_or_unrecorded_column_is_erased_with_a_warning(bool isDropped)
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = EntryFormats.OfEnsuredTables - (isDropped ? 0 : 1);
         await DefineAsync(node, Flag);
         await node.SetAsync("a", """{"x":true}""");
-        await (isDropped ? node.WriteAsync("DELETE", X, null) : DefineAsync(node, null));
-        node.Consensus.StateVersion = EntryCodec.Format;
+        var withoutRecord = new Operation.Put(
+            SystemTables.Tables,
+            "t"u8.ToArray(),
+            """{"columns":[{"name":"n","type":"any","nullable":true}],"key":"given"}"""u8.ToArray(),
+            SystemTables.ContentType
+        );
+        await (isDropped ? node.WriteAsync("DELETE", X, null) : ProposeAsync(node, withoutRecord));
 
         var added = await node.SendAsync("PUT", X, $"{{{Flag}}}");
 

@@ -139,6 +139,7 @@ public sealed class IndexTests
         await node.FillAsync("r", 1200, at => $$"""{"u":"{{at}}"}""");
         Assert.Equal("building", (await node.IndexAsync("u", unique: true, "u")).Json.State());
         await using var first = new IndexBuilder(node.Services);
+        node.PreventSorting();
 
         await first.StepAsync(Cancellation);
 
@@ -152,6 +153,7 @@ public sealed class IndexTests
         node.Consensus.BeforeProposal = async () =>
         {
             node.Consensus.BeforeProposal = null;
+            node.Consensus.VotersLowOnSpace = [];
             await node.RowAsync("r0200", """{"u":"changed"}""");
             await node.RowAsync("r0200a", """{"u":"200"}""");
             await node.SendAsync("DELETE", "/v1/tables/t/rows/r0201");
@@ -207,7 +209,7 @@ public sealed class IndexTests
     }
 
     [Theory, InlineData(7, 1100), InlineData(8, 0)]
-    public async Task Delete_of_all_rows_empties_the_index_if_all_nodes_do_that(int format, int entries)
+    public async Task Delete_of_all_rows_empties_the_index_from_entry_format_8(int format, int entries)
     {
         await using var node = await StartAsync();
         node.Consensus.EntryFormat = format;
@@ -447,7 +449,7 @@ public sealed class IndexTests
     }
 
     [Theory, InlineData(7, null), InlineData(8, "then[1]")]
-    public async Task Violation_names_its_operation_once_all_nodes_do_so(byte format, string? field)
+    public async Task Violation_names_its_operation_from_entry_format_8(byte format, string? field)
     {
         await using var node = await StartAsync();
         node.Consensus.EntryFormat = format;

@@ -35,7 +35,7 @@ public sealed class PathMismatchTests
     [Theory, InlineData("{}"), InlineData(Leaderless)]
     public async Task Failed_patch_names_its_step_path_and_cause(string definition)
     {
-        await using var node = await StartAsync(definition, EntryCodec.Format);
+        await using var node = await StartAsync(definition);
         foreach (var (step, error) in _cases)
         {
             var failed = await node.ExpectAsync(409, "PATCH", Row, PatchWith(step));
@@ -49,7 +49,7 @@ public sealed class PathMismatchTests
     [Fact]
     public async Task Transaction_names_the_operation_and_its_step()
     {
-        await using var node = await StartAsync("{}", EntryCodec.Format);
+        await using var node = await StartAsync("{}");
         var patch = $$"""{"op":"patch","table":"t","key":"1","value":{{PatchWith(Missing)}}}""";
 
         var failed = await node.ExpectAsync(
@@ -65,7 +65,7 @@ public sealed class PathMismatchTests
     [Fact]
     public async Task Stored_outcome_gives_the_same_error_also_for_a_huge_name()
     {
-        await using var node = await StartAsync("{}", EntryCodec.Format);
+        await using var node = await StartAsync("{}");
         var name = "a" + string.Concat(Enumerable.Repeat("😀", 40_000));
         var patch = PatchWith($$"""{"op":"set","path":["lines",7,"{{name}}"],"value":1}""");
 
@@ -77,9 +77,10 @@ public sealed class PathMismatchTests
     }
 
     [Fact]
-    public async Task State_version_9_stores_the_text_that_older_nodes_store()
+    public async Task Entry_of_format_9_keeps_the_text_that_it_always_stored()
     {
-        await using var node = await StartAsync("{}", stateVersion: 9);
+        await using var node = await StartAsync("{}");
+        node.Consensus.EntryFormat = 9;
 
         var failed = await node.ExpectAsync(409, "PATCH", Row, PatchWith(Missing));
 
@@ -97,10 +98,9 @@ public sealed class PathMismatchTests
 
     private static string? DetailOf(Answer answer) => answer.Json.GetProperty("detail").GetString();
 
-    private static async Task<TestNode> StartAsync(string definition, int stateVersion)
+    private static async Task<TestNode> StartAsync(string definition)
     {
         var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = node.Consensus.EntryFormat = stateVersion;
         await node.ExpectAsync(201, "PUT", "/v1/tables/t", definition);
         var put = await node.SendAsync("PUT", Row, Stored);
         Assert.True(put.Status < 300, put.Text);

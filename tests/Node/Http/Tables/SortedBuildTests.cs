@@ -94,13 +94,13 @@ public sealed class SortedBuildTests
     }
 
     [Fact]
-    public async Task Build_continues_after_an_upgrade_and_under_a_new_leader()
+    public async Task Build_continues_after_a_low_disk_and_under_a_new_leader()
     {
         await using var node = await StartAsync(unique: true);
         await using var first = new IndexBuilder(node.Services);
-        node.Consensus.StateVersion = EntryFormats.OfIndexes;
+        node.PreventSorting();
         await first.StepAsync(Cancellation);
-        node.Consensus.StateVersion = EntryFormats.OfSortedBuilds;
+        node.Consensus.VotersLowOnSpace = [];
         await first.StepAsync(Cancellation);
         Assert.Equal(IndexBuilder.KeysPerStep + SortedBuild.EntriesPerStep, await EntriesAsync(node));
         var revision = node.Store.Applied.Revision;
@@ -129,7 +129,6 @@ public sealed class SortedBuildTests
     public async Task Step_ends_after_a_few_long_rows_among_many_short_ones()
     {
         await using var node = await IndexedTable.StartAsync(""",{"name":"text","type":"string","nullable":true}""");
-        node.Consensus.StateVersion = EntryFormats.OfSortedBuilds;
         await node.FillAsync("r", Rows, at => $$"""{"u":"short{{at}}"}""");
         for (var at = 0; at < 6; at++)
         {
@@ -176,7 +175,6 @@ public sealed class SortedBuildTests
     private static async Task<TestNode> StartAsync(bool unique, TimeProvider? time = null)
     {
         var node = await IndexedTable.StartAsync(time: time);
-        node.Consensus.StateVersion = EntryFormats.OfSortedBuilds;
         await node.FillAsync("r", Rows, at => $$"""{"u":"{{(Rows - at) % Rows:d4}}"}""");
         Assert.Equal("building", (await node.IndexAsync("u", unique, "u")).Json.State());
         return node;

@@ -1,5 +1,3 @@
-using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.Sites;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
@@ -158,24 +156,6 @@ public sealed class TimeColumnTests
     }
 
     [Theory]
-    [InlineData("columns/at", Column)]
-    [InlineData("indexes/i", """{"columns":["at"]}""")]
-    public async Task Cluster_below_state_version_7_rejects_it_and_changes_no_row(string path, string body)
-    {
-        await using var node = await TestNode.LeaderAsync();
-        await node.WriteAsync("PUT", Table, """{"columns":[{"name":"at","type":"string"}]}""");
-        await node.SetAsync("a", Written);
-        var before = node.Store.Applied.Revision;
-        node.Consensus.Answer = transaction =>
-            EntryCodec.FormatOf(transaction.Span) > 6 ? new Proposal.TooNew(7, 6) : null;
-        node.Consensus.MaxStateVersion = 6;
-
-        var answer = await node.SendAsync("PUT", $"{Table}/{path}", body);
-
-        Assert.Equal((501, before), (answer.Status, node.Store.Applied.Revision));
-    }
-
-    [Theory]
     [InlineData("at", "at:eq:null", "a")]
     [InlineData("at", "at:ge:2026-03-01T05:00:00-05:00", "b")]
     [InlineData("s", "s:eq:null", "b")]
@@ -199,48 +179,22 @@ public sealed class TimeColumnTests
     }
 
     [Fact]
-    public async Task Only_a_definition_with_a_time_needs_state_version_7()
-    {
-        await using var node = await TestNode.LeaderAsync();
-        var formats = new List<int>();
-        node.Consensus.Proposing = transaction => formats.Add(EntryCodec.FormatOf(transaction.Span));
-
-        await node.WriteAsync("PUT", Table, """{"columns":[{"name":"at","type":"string"}]}""");
-        await node.WriteAsync("PUT", "/v1/tables/u", $$"""{"columns":[{{Column}}]}""");
-
-        Assert.Equal([2, 7], formats);
-    }
-
-    [Theory]
-    [InlineData(6, 409)]
-    [InlineData(7, 201)]
-    public async Task Shared_table_gets_a_time_only_if_every_site_knows_times(int version, int status)
+    public async Task Time_column_of_a_shared_table_reaches_the_other_site()
     {
         await using var eu = await TestSites.StartAsync("eu");
         await using var us = await TestSites.StartAsync("us");
-        (eu.Consensus.StateVersion, us.Consensus.StateVersion) = (7, version);
         await ShareAsync("""{"sites":["eu","us"],"columns":[]}""", eu, us);
-        await eu.WhenRowsAsync("eu knows the format of us", () => FormatOfUs(eu) == version - 3);
 
         var answer = await eu.SendAsync("PUT", $"{Table}/columns/at", $$"""{"nullable":true,{{Column[1..]}}""");
 
-        Assert.Equal(status, answer.Status);
-        if (status == 201)
-        {
-            await us.WhenResponseAsync(
-                "us has it",
-                Table,
-                table => table.Text.Contains("date-time", StringComparison.Ordinal)
-            );
-            await us.SetAsync("a", Written);
-            await eu.SeesAsync("a", Stored);
-        }
-    }
-
-    private static int? FormatOfUs(TestNode site)
-    {
-        using var rows = site.Store.Read();
-        return RaftCluster.Node.Features.Sites.SiteRow.Read(rows, "us")?.Format;
+        Assert.Equal(201, answer.Status);
+        await us.WhenResponseAsync(
+            "us has it",
+            Table,
+            table => table.Text.Contains("date-time", StringComparison.Ordinal)
+        );
+        await us.SetAsync("a", Written);
+        await eu.SeesAsync("a", Stored);
     }
 
     private static async Task<TestNode> StartAsync(string settings = "")

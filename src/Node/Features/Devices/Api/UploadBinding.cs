@@ -42,7 +42,7 @@ internal sealed class UploadBinding(
 
     private static readonly byte[] _null = "null"u8.ToArray();
 
-    // The time for generated defaults, and the cluster's state version, both fixed for the whole upload.
+    // The time for generated defaults, fixed for the whole upload.
     private readonly DefaultsContext _defaults = request.CaptureMoment();
 
     // Every table that a row named; null for a missing one. The transaction requires that none of them has changed.
@@ -165,9 +165,8 @@ internal sealed class UploadBinding(
             return null;
         }
 
-        // There is no quota without authentication, for an administrator, or while a member's release lacks quotas.
-        var supportsQuotas = Writable.At(_defaults.StateVersion).DeviceQuotas;
-        if (request.Caller is not { Right: not Right.Admin } caller || !supportsQuotas)
+        // There is no quota without authentication, or for an administrator.
+        if (request.Caller is not { Right: not Right.Admin } caller)
         {
             return sender;
         }

@@ -73,7 +73,7 @@ internal sealed class StoredRows
     public bool KeepsVersions { get; set; }
 
     /// <summary>
-    /// The size of the last fold, the complete state that replaced older rows. Release 0.3.0 did not mark a fold's
+    /// The size of the last fold, the complete state that replaced older rows. A stored fold may have unmarked
     /// rows, so the largest row counts too.
     /// </summary>
     public long FoldedBytes =>

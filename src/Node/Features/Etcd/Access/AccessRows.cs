@@ -2,16 +2,14 @@ using System.Text;
 using Google.Protobuf;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Etcd.Wire;
-using RaftCluster.Node.Platform.Rpc;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Etcd.Access;
 
 /// <summary>A change to the row of a user or a role, or the rejection of that change.</summary>
 /// <param name="Value">Its new value; null to delete it.</param>
-/// <param name="Format">The oldest entry format that supports the new value.</param>
 /// <param name="Rejection">Why the change is rejected; null if it is accepted.</param>
-internal readonly record struct RowEdit(byte[]? Value, byte Format = EntryFormats.OfRoles, EtcdStatus? Rejection = null)
+internal readonly record struct RowEdit(byte[]? Value, EtcdStatus? Rejection = null)
 {
     public static implicit operator RowEdit(EtcdStatus rejection) => new(null, Rejection: rejection);
 }
@@ -21,12 +19,6 @@ internal sealed class AccessRows(NodeSession session, EtcdProposals proposals, E
 {
     /// <summary>etcd's name for the role that may do everything.</summary>
     public const string Root = "root";
-
-    private static readonly EtcdStatus _tooNew = new(
-        StatusCode.FailedPrecondition,
-        "raftcluster: roles with key ranges and short passwords need state version 5, which all members must have: "
-            + "'raftctl status' shows their versions"
-    );
 
     /// <summary>The right of a built-in role; null for any other name.</summary>
     public static Right? BuiltInRightOf(string role)
@@ -98,17 +90,11 @@ internal sealed class AccessRows(NodeSession session, EtcdProposals proposals, E
                 Else: []
             );
 
-            // Some characters in a token's name need a newer entry format too.
-            var format = table == SystemTables.Tokens ? Math.Max(next.Format, TokenName.FormatOf(name)) : next.Format;
-            var (outcome, failed) = await proposals.ProposeAsync(
-                EntryCodec.EncodeTransactionWithFormat(format, transaction),
-                call
-            );
+            var (outcome, failed) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
             // The status has a response if the leader has served the whole call.
             if (failed is { Response: null })
             {
-                // NotCapable means that some member is too old for the format. If roles are the cause, say so.
-                return failed == EtcdStatus.NotCapable && format == EntryFormats.OfRoles ? _tooNew : failed;
+                return failed;
             }
 
             if (outcome is null or Outcome.Transacted { Succeeded: true })

@@ -21,8 +21,7 @@ internal sealed class UserService(
     Authenticator? authenticator,
     Passwords passwords,
     EtcdHeaders headers,
-    AccessRows rows,
-    Func<int> stateVersion
+    AccessRows rows
 )
 {
     private static readonly EtcdStatus _setByOption = new(
@@ -129,8 +128,7 @@ internal sealed class UserService(
         EditAsync(
             call,
             request.Name,
-            // An edit without a value deletes the row, which every node can apply, so it has the oldest format.
-            static (_, _) => new RowEdit(Value: null, Format: EntryFormats.OfTransactions),
+            static (_, _) => new RowEdit(Value: null),
             new AuthUserDeleteResponse { Header = NewHeader() }
         );
 
@@ -175,7 +173,7 @@ internal sealed class UserService(
     private static EtcdStatus? CheckLifetime(EtcdCall call, TokenRow user) =>
         EtcdRejections.OfAny(call.Caller?.RequireNoLaterExpiry(user));
 
-    private RowEdit Store(EtcdCall call, TokenRow user) => CheckLifetime(call, user) ?? EditOf(user);
+    private static RowEdit Store(EtcdCall call, TokenRow user) => CheckLifetime(call, user) ?? EditOf(user);
 
     // Lists a user's defined roles and its built-in one.
     private static IEnumerable<string> RolesOf(TokenRow user, IRowReader view)
@@ -194,7 +192,7 @@ internal sealed class UserService(
         return roles.Distinct().Order(StringComparer.Ordinal);
     }
 
-    private RowEdit Grant(TokenRow user, string role, IRowReader view)
+    private static RowEdit Grant(TokenRow user, string role, IRowReader view)
     {
         if (RoleRow.Find(view, role) is { } defined)
         {
@@ -238,13 +236,9 @@ internal sealed class UserService(
         return EditOf(user with { Right = right > user.Right ? right : user.Right, IsRoleImplicit = false });
     }
 
-    private RowEdit EditOf(TokenRow user)
-    {
-        var stored = user.StorableAt(stateVersion());
-        return new RowEdit(stored.ToJson(), stored.Format);
-    }
+    private static RowEdit EditOf(TokenRow user) => new(user.ToJson());
 
-    private RowEdit Revoke(TokenRow user, string role)
+    private static RowEdit Revoke(TokenRow user, string role)
     {
         // One name may mean both a defined role and the built-in one. The user loses both.
         var rest = user with

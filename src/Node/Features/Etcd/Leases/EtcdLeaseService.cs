@@ -67,12 +67,6 @@ internal sealed class EtcdLeaseService(
             EntryCodec.EncodeTransaction(Transaction.Of(grant)),
             call
         );
-        // NotCapable means that some member is too old for this operation.
-        if (rejection == EtcdStatus.NotCapable)
-        {
-            (outcome, rejection) = await GrantInOldFormatAsync(call, request, grant.TtlMs);
-        }
-
         return outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted granted] }
             ? Reply.Of(
                 new LeaseGrantResponse
@@ -83,29 +77,6 @@ internal sealed class EtcdLeaseService(
                 }
             )
             : rejection!;
-    }
-
-    /// <summary>
-    /// Grants a lease while some member runs an earlier version, which knows neither <c>Id</c>, <c>IsLarge</c> nor
-    /// <c>On</c>. The grant omits them, so the client can't choose the id.
-    /// </summary>
-    private ValueTask<(Outcome? Outcome, EtcdStatus? Status)> GrantInOldFormatAsync(
-        EtcdCall call,
-        LeaseGrantRequest request,
-        long ttlMs
-    )
-    {
-        if (request.ID > 0)
-        {
-            var unsupported = EtcdStatus.Unsupported(
-                "raftcluster: a lease's ID can be chosen only when all members run this version: 'raftctl status' "
-                    + "shows their versions"
-            );
-            return ValueTask.FromResult<(Outcome?, EtcdStatus?)>((null, unsupported));
-        }
-
-        var grant = new Operation.GrantLease(ttlMs, Owner: null);
-        return proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
     }
 
     /// <summary>Ends a lease, and removes its rows.</summary>
@@ -126,7 +97,7 @@ internal sealed class EtcdLeaseService(
 
         // A lease with many rows must not share its log entry with other large removals, which the leader arranges.
         var isLarge = writeMemory.IsLarge(store, end);
-        var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(end, call, removesMany: isLarge);
+        var (outcome, rejection) = await proposals.ProposeAsync(end, call, removesMany: isLarge);
 
         if (outcome is not Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] })
         {

@@ -13,15 +13,12 @@ namespace RaftCluster.Node.Features.Etcd.Leases;
 /// <remarks>
 /// A follower forwards a batch as one message, with two fields that etcd does not have: <c>MoreIds</c> in the request,
 /// and <c>MoreTtls</c> in the response. For the leases 7, 8 and 9 it sends ID = 7 and MoreIds = [8, 9]. The response
-/// may cover only a prefix of the batch: if 9 is rejected, it has the TTLs of 7 and 8. A leader of an earlier release
-/// ignores MoreIds, and renews only 7. The follower then renews the rest one by one.
+/// may cover only a prefix of the batch: if 9 is rejected, it has the TTLs of 7 and 8. The rest is sent again,
+/// which gets the error for 9.
 /// </remarks>
 internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers)
 {
     private const int MaxBatch = 4096;
-
-    /// <summary>How many single renewals a stream has in flight at a leader that knows no batches.</summary>
-    private const int MaxSingleCalls = 100;
 
     private static readonly LeaderMethod _method = new(
         "Lease/LeaseKeepAlive",
@@ -171,40 +168,28 @@ internal sealed class LeaseRenewals(NodeServices api, EtcdHeaders headers)
     /// <returns>The first rejection, which ends the stream; null if there is none.</returns>
     private async Task<EtcdStatus?> RespondAsync(EtcdCall call, IEtcdStream stream, List<long> batch)
     {
-        Reply[] replies = [await RenewAsync(call, batch)];
-        for (var answered = 0; ; )
+        for (var answered = 0; answered < batch.Count; )
         {
-            foreach (var reply in replies)
+            var reply = await RenewAsync(call, batch[answered..]);
+            if (reply.Message is not LeaseKeepAliveResponse renewed)
             {
-                if (reply.Message is not LeaseKeepAliveResponse renewed)
-                {
-                    return reply.Status;
-                }
-
-                foreach (var ttl in renewed.MoreTtls.Prepend(renewed.TTL))
-                {
-                    await stream.WriteAsync(
-                        new LeaseKeepAliveResponse
-                        {
-                            Header = renewed.Header,
-                            ID = batch[answered++],
-                            TTL = ttl,
-                        }
-                    );
-                }
+                return reply.Status;
             }
 
-            if (answered == batch.Count)
+            foreach (var ttl in renewed.MoreTtls.Prepend(renewed.TTL))
             {
-                return null;
+                await stream.WriteAsync(
+                    new LeaseKeepAliveResponse
+                    {
+                        Header = renewed.Header,
+                        ID = batch[answered++],
+                        TTL = ttl,
+                    }
+                );
             }
-
-            // Only a prefix was renewed. Send the next leases singly, which also gets the error of a rejected one. Send
-            // them concurrently, so that they still share the leader's confirmation by a majority.
-            replies = await Task.WhenAll(
-                batch.Skip(answered).Take(MaxSingleCalls).Select(id => RenewAsync(call, [id]).AsTask())
-            );
         }
+
+        return null;
     }
 
     private async ValueTask<Reply> RenewPermittedAsync(EtcdCall step, IReadOnlyList<long> ids)

@@ -51,9 +51,7 @@ internal sealed class KeyValueService(
                 Precondition.None
             );
             var (written, rejected) = await proposals.ProposeAsync(put, call);
-            return written is null
-                ? ExplainLongKey(rejected!, request.Key.Length)
-                : Reply.Of(new PutResponse { Header = headers.At(written.Revision) });
+            return written is null ? rejected! : Reply.Of(new PutResponse { Header = headers.At(written.Revision) });
         }
 
         var operation = new RequestOp { RequestPut = request };
@@ -77,9 +75,7 @@ internal sealed class KeyValueService(
             return TransactionPath.HasLease(rows, request.Lease) ? rejection : EtcdStatus.LeaseNotFound;
         }
 
-        return rejection!.ExceedsEntryLimit
-            ? await WriteLargeAsync(call, operation, rejection)
-            : ExplainLongKey(rejection, request.Key.Length);
+        return rejection!.ExceedsEntryLimit ? await WriteLargeAsync(call, operation, rejection) : rejection;
     }
 
     public async ValueTask<Reply> DeleteRangeAsync(EtcdCall call, DeleteRangeRequest request)
@@ -100,7 +96,7 @@ internal sealed class KeyValueService(
         // This deletes one key, or returns the previous values. The state machine rejects more than 4 MiB of those, so
         // this entry never removes much.
         var operation = new RequestOp { RequestDeleteRange = request };
-        var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(
+        var (outcome, rejection) = await proposals.ProposeAsync(
             EntryCodec.EncodeTransaction(ToTransaction(operation)),
             call,
             removesMany: isRange
@@ -163,17 +159,6 @@ internal sealed class KeyValueService(
     }
 
     /// <summary>
-    /// Replaces the rejection of a put with a clearer one, if its key is too long for members of an earlier version.
-    /// </summary>
-    private static EtcdStatus ExplainLongKey(EtcdStatus rejection, int keyLength) =>
-        rejection == EtcdStatus.NotCapable && keyLength > FieldLimits.MaximumKeyLength
-            ? EtcdStatus.Unsupported(
-                $"raftcluster: a key may have at most {FieldLimits.MaximumKeyLength} bytes until all members run this "
-                    + "version: 'raftctl status' shows their versions"
-            )
-            : rejection;
-
-    /// <summary>
     /// A write that returns the previous values also counts against the caller's limits for reads. Returns the
     /// rejection, or null.
     /// </summary>
@@ -198,23 +183,7 @@ internal sealed class KeyValueService(
             return Reply.Of(new DeleteRangeResponse { Header = headers.At(done.Revision), Deleted = done.Count });
         }
 
-        var status = proposals.StatusOf(call, call.Result);
-        return status == EtcdStatus.NotCapable ? await DeleteRangeOnOldLeaderAsync(call, keys) : status;
-    }
-
-    /// <summary>
-    /// A leader of version 0.1.0 rejects forwarded etcd calls with <c>NotCapable</c>, so it gets the delete as a
-    /// proposal.
-    /// </summary>
-    private async ValueTask<Reply> DeleteRangeOnOldLeaderAsync(EtcdCall call, KeyRange keys)
-    {
-        var (outcome, rejection) = await proposals.ProposeAsync(
-            EntryCodec.EncodeTransaction(new Command.DeleteRange(TableNames.KeyValue, keys.Start, keys.End)),
-            call
-        );
-        return outcome is Outcome.Deleted deleted
-            ? Reply.Of(new DeleteRangeResponse { Header = headers.At(deleted.Revision), Deleted = deleted.Count })
-            : rejection!;
+        return proposals.StatusOf(call, call.Result);
     }
 
     /// <summary>Removes a range, and then reads its previous values from the history.</summary>

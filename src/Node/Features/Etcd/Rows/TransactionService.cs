@@ -225,7 +225,7 @@ internal sealed class TransactionService(
         // This node may lag, and so underestimate the work on ranges. With removesMany the leader checks it again.
         var removesMany = TransactionWork.ScansRanges(planned);
         var transaction = EntryCodec.EncodeTransaction(planned);
-        var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(transaction, call, removesMany);
+        var (outcome, rejection) = await proposals.ProposeAsync(transaction, call, removesMany);
         if (outcome is not Outcome.Transacted transacted)
         {
             // A put has failed. If several things are wrong, report the one that etcd would find first.

@@ -9,10 +9,8 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// </summary>
 internal sealed class EtcdUsageMarker(NodeServices api)
 {
-    private const long NoTerm = -1;
-
-    /// <summary>The term in which this node has proposed the marker, or is proposing it.</summary>
-    private long _term = NoTerm;
+    /// <summary>Whether this node has proposed the marker, or is proposing it.</summary>
+    private bool _isProposed;
 
     /// <summary>
     /// Whether a method indicates a client that relies on revisions or leases. The methods that monitoring calls do
@@ -22,19 +20,15 @@ internal sealed class EtcdUsageMarker(NodeServices api)
         method.Split('/')[0] is "KV" or "Watch" or "Lease" or "Lock" or "Election" or "Migration";
 
     /// <summary>
-    /// Proposes the marker in the background. The server calls this for each call that indicates usage. It proposes
-    /// once per Raft term, rather than just once, because a member that ran an earlier release may have ignored the
-    /// marker.
+    /// Proposes the marker once, in the background. The server calls this for each call that indicates usage.
     /// </summary>
     public void Record()
     {
-        var leadership = api.Consensus.Leadership;
-
         // The plain read keeps the usual case cheap. The exchange lets only one of several concurrent calls propose.
         if (
-            Volatile.Read(ref _term) != leadership.Term
-            && leadership.Leader is not null
-            && Interlocked.Exchange(ref _term, leadership.Term) != leadership.Term
+            !Volatile.Read(ref _isProposed)
+            && api.Consensus.Leadership.Leader is not null
+            && !Interlocked.Exchange(ref _isProposed, true)
         )
         {
             BackgroundTasks.StartJob("note of etcd clients", ProposeAsync, failed: AllowRetry);
@@ -58,5 +52,5 @@ internal sealed class EtcdUsageMarker(NodeServices api)
         }
     }
 
-    private void AllowRetry() => Volatile.Write(ref _term, NoTerm);
+    private void AllowRetry() => Volatile.Write(ref _isProposed, false);
 }

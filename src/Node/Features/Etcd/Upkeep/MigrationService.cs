@@ -16,9 +16,6 @@ internal sealed class MigrationService(EtcdProposals proposals)
         StatusCode.InvalidArgument,
         "raftcluster: a version is out of range"
     );
-    private static readonly EtcdStatus _tooOld = EtcdStatus.Unsupported(
-        "raftcluster: some members run an earlier version"
-    );
 
     /// <summary>Writes changes in their order, up to the first revision that is rejected.</summary>
     public async ValueTask<Reply> ImportAsync(EtcdCall call, ImportRequest request)
@@ -45,8 +42,7 @@ internal sealed class MigrationService(EtcdProposals proposals)
             return Reply.Of(new ImportResponse { Written = done.Results.Length });
         }
 
-        // NotCapable means that some member can't apply imports.
-        return rejection == EtcdStatus.NotCapable ? _tooOld : rejection!;
+        return rejection!;
     }
 
     private static EtcdStatus? Check(ImportRequest request, int maxLength) =>

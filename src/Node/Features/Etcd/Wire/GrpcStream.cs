@@ -334,7 +334,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         var code = Find(Status);
         if (code is null)
         {
-            // A node of an older release does not know the call, and responds without this header.
+            // The node has rejected the request before it reached the gRPC server.
             return EtcdStatus.NotCapable;
         }
 

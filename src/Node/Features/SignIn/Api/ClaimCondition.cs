@@ -13,7 +13,7 @@ internal sealed record ClaimCondition(ClaimPointer Claim, JsonElement Value, boo
 {
     /// <summary>
     /// Marks a condition on a word. No valid JSON Pointer ends like this. It is a suffix rather than a new member of
-    /// the rule, because an older client that reads and rewrites a definition would drop an unknown member, and so
+    /// the rule, because a client that reads and rewrites a definition would drop an unknown member, and so
     /// widen the rule.
     /// </summary>
     public const string WordSuffix = "~word";

@@ -99,6 +99,6 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
             Revision
         );
         var transaction = new Transaction(Requires: [], If: Revision == 0 ? [] : [isUnchanged], Then: [put], Else: []);
-        return EntryCodec.EncodeTransactionWithFormat(Definition.Format, transaction);
+        return EntryCodec.EncodeTransaction(transaction);
     }
 }

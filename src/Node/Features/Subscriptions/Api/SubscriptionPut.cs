@@ -11,9 +11,8 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// start.
 /// </summary>
 /// <remarks>
-/// A subscription's owner is the token whose quota its dead letters count against. Owners are stored only from state
-/// version 6 on, which <c>CanStoreOwnerAndStart</c> checks. A null caller means that the node requires no tokens. Each
-/// check returns its rejection, or null.
+/// A subscription's owner is the token whose quota its dead letters count against. A null caller means that the
+/// node requires no tokens. Each check returns its rejection, or null.
 /// </remarks>
 internal sealed class SubscriptionPut(string name, SubscriptionInput input) : SubscriptionWrite(name)
 {
@@ -76,19 +75,6 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
 
         return null;
-    }
-
-    protected override byte EntryFormatOf(RequestContext request, IRowReader rows, SubscriptionRow? existing)
-    {
-        // Programs repeat their definition at each start, which must not rule out a rollback.
-        var requested = input.Definition;
-        if (existing is not null && existing.Row.Value.Span.SequenceEqual(requested.ToJson()))
-        {
-            return EntryFormats.OfSubscriptions;
-        }
-
-        var table = request.Node.Definitions.Find(rows, requested.Table ?? TableNames.KeyValue, rows.Position.Revision);
-        return requested.EntryFormatIn(table?.Definition ?? TableDefinition.Free);
     }
 
     // A subscription that starts "from 0" first delivers the rows that exist at the revision RowsAt, which is otherwise
@@ -169,13 +155,6 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             return null;
         }
 
-        if (!CanStoreOwnerAndStart(request))
-        {
-            const string Detail =
-                "subscriptions can have owners only after 'raftctl upgrade finish' has run; nothing was done";
-            return new Problem(ProblemCode.NotSupported, Detail, "owner");
-        }
-
         // Naming any other owner needs an administrator. Otherwise a token could take over another's subscription, or
         // spread its dead letters over many quotas.
         var createsForItself = stored is null && requested == request.Caller?.Name;
@@ -185,11 +164,6 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     /// <summary>The owner to store; null when the stored one stays.</summary>
     private SubscriptionOwner? NewOwner(RequestContext request, SubscriptionOwner? stored)
     {
-        if (!CanStoreOwnerAndStart(request))
-        {
-            return null;
-        }
-
         if (stored is not null && (input.Owner ?? stored.Token) == stored.Token)
         {
             return MakeExclusiveIfNamed(request, stored);
@@ -296,7 +270,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         // If the key differs from the stored one, With rotates to it. The former one keeps signing for a while, until
         // the receivers have changed over.
         var keys =
-            stored?.With(push.Key ?? stored.Key, node.Time.GetUtcNow(), node.Consensus.StateVersion)
+            stored?.With(push.Key ?? stored.Key, node.Time.GetUtcNow())
             ?? new PushSecrets(push.Key ?? GeneratedKey!, FormerKey: null, FormerUntil: default, Headers: []);
         secrets = (keys with { Headers = headers }).ToArray();
         return null;

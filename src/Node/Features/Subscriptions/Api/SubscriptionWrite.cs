@@ -66,8 +66,7 @@ internal abstract class SubscriptionWrite(string name) : Write
             Definition: existing?.Row.Revision ?? 0
         );
         return Plan.Propose(
-            EntryCodec.EncodeTransactionWithFormat(
-                EntryFormatOf(request, rows, existing),
+            EntryCodec.EncodeTransaction(
                 Transaction.Of([unchanged, .. operations, new Operation.Get(SystemTables.Subscriptions, Key)])
             )
         );
@@ -102,10 +101,6 @@ internal abstract class SubscriptionWrite(string name) : Write
         List<Operation> operations
     );
 
-    /// <summary>The oldest entry format whose readers understand the texts that the write stores.</summary>
-    protected virtual byte EntryFormatOf(RequestContext request, IRowReader rows, SubscriptionRow? existing) =>
-        EntryFormats.OfSubscriptions;
-
     protected Operation Define(ReadOnlyMemory<byte> json) =>
         new Operation.Put(SystemTables.Subscriptions, Key, json, SystemTables.ContentType);
 
@@ -117,13 +112,6 @@ internal abstract class SubscriptionWrite(string name) : Write
     /// </summary>
     protected Operation Save(ProgressPart part, byte[]? content) =>
         new Operation.SaveProgress(name, part, content, Definition: Operation.SaveProgress.AnyDefinition);
-
-    /// <summary>
-    /// Whether every member's version supports <see cref="SystemTables.SubscriptionInfo"/>, which stores a
-    /// subscription's owner and starting point.
-    /// </summary>
-    protected static bool CanStoreOwnerAndStart(RequestContext request) =>
-        Writable.At(request.Node.Consensus.StateVersion).SubscriptionInfo;
 
     /// <summary>
     /// The operations that start the subscription at a revision: 0 for all rows first, or null for the next change.
@@ -140,16 +128,12 @@ internal abstract class SubscriptionWrite(string name) : Write
             LastClaim = before?.LastClaim ?? 0,
         };
         yield return Save(ProgressPart.Position, progress.ToArray());
-        if (CanStoreOwnerAndStart(request))
-        {
-            var key = SubscriptionStart.KeyOf(name);
-            yield return new Operation.Put(
-                SystemTables.SubscriptionInfo,
-                key,
-                start.ToArray(),
-                SystemTables.ContentType
-            );
-        }
+        yield return new Operation.Put(
+            SystemTables.SubscriptionInfo,
+            SubscriptionStart.KeyOf(name),
+            start.ToArray(),
+            SystemTables.ContentType
+        );
     }
 }
 
@@ -167,13 +151,10 @@ internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
             Remove(),
             Save(ProgressPart.Position, content: null),
             Save(ProgressPart.Secrets, content: null),
-            DeadLetters.RemoveAll(Name)
+            DeadLetters.RemoveAll(Name),
+            new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionStart.KeyOf(Name)),
+            new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionOwner.KeyOf(Name))
         );
-        if (CanStoreOwnerAndStart(request))
-        {
-            operations.Add(new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionStart.KeyOf(Name)));
-            operations.Add(new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionOwner.KeyOf(Name)));
-        }
 
         return existing is null ? SubscriptionChecks.Absent(Name) : null;
     }
@@ -233,11 +214,7 @@ internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite
         }
 
         GeneratedKey = key is null ? PushSecrets.NewKey() : null;
-        var next = secrets.With(
-            key ?? GeneratedKey!,
-            request.Node.Time.GetUtcNow(),
-            request.Node.Consensus.StateVersion
-        );
+        var next = secrets.With(key ?? GeneratedKey!, request.Node.Time.GetUtcNow());
         operations.AddRange(Define(existing.Row.Value), Save(ProgressPart.Secrets, next.ToArray()));
         return null;
     }

@@ -1,4 +1,3 @@
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
@@ -181,26 +180,25 @@ internal sealed partial class EventWindow
     /// Frees memory when the window is at its limit, by parking the lanes that are blocked by a failed event, or are
     /// very long.
     /// </summary>
-    public void ParkBlockedLanes(Writable writable, bool hasTotalOrder = false)
+    public void ParkBlockedLanes(bool hasTotalOrder = false)
     {
-        // With a total order, no other key would gain. Old state versions can't record what is parked.
-        if (IsLoaded && IsAtLimit && !hasTotalOrder && writable.SubscriptionInfo)
+        // With a total order, no other key would gain.
+        if (IsLoaded && IsAtLimit && !hasTotalOrder)
         {
-            // Older releases count parked lanes against MaxBytes, so too many would stop their reader forever.
-            ParkBacklogs(maxLanes: writable.ManyParkedLanes ? MaxWaitingKeys : MaxEvents);
+            ParkBacklogs();
         }
 
         _isFullAfterParking = IsLoaded && IsAtLimit;
     }
 
-    private void ParkBacklogs(int maxLanes)
+    private void ParkBacklogs()
     {
         // A lane whose first event has failed keeps only that event. A lane with more than 2,000 events keeps 1,000.
         // The first event that Trim removes is where the lane is read again later.
         foreach (var (lane, hasFailed) in Lanes.Backlogs(longerThan: 2 * LaneEvents))
         {
             // The number of parked lanes is limited too.
-            if (Parked.Count >= maxLanes && !Parked.Contains(lane))
+            if (Parked.Count >= MaxWaitingKeys && !Parked.Contains(lane))
             {
                 continue;
             }

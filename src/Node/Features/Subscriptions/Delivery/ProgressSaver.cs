@@ -136,11 +136,10 @@ internal sealed class ProgressSaver(
             }
 
             // Redelivered letters are those that a replay has delivered, and whose rows must now be removed.
-            var stateVersion = services.Consensus.StateVersion;
             var (state, progress, redelivered) = subscription.Ledger.Use(ledger =>
                 (
                     StateOf(ledger),
-                    _progressWriter.Encode(ledger, becomingLetters, stateVersion),
+                    _progressWriter.Encode(ledger, becomingLetters),
                     ledger.RedeliveredLetters.Take(LetterKeeper.MaxPerTransaction).ToList()
                 )
             );

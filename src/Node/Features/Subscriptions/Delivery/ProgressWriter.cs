@@ -24,11 +24,7 @@ internal sealed class ProgressWriter
 
     /// <summary>Encodes the next save.</summary>
     /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
-    public (ProgressPart Part, byte[] Content) Encode(
-        Ledger ledger,
-        IReadOnlySet<PendingEvent> becomingLetters,
-        int stateVersion
-    )
+    public (ProgressPart Part, byte[] Content) Encode(Ledger ledger, IReadOnlySet<PendingEvent> becomingLetters)
     {
         // Null if there is nothing that a delta could build on.
         var storedSize = _isConfirmed ? _deltasSize : null;
@@ -36,11 +32,6 @@ internal sealed class ProgressWriter
         // Until Confirm is called, this save may have failed, and the next one must then be a snapshot.
         _isConfirmed = false;
         _deltasSize = null;
-        if (!Writable.At(stateVersion).ProgressDeltas)
-        {
-            return EncodeWithoutDeltas(ledger, becomingLetters);
-        }
-
         var size = storedSize + DeltaOverhead + ledger.Window.DeltaCount + becomingLetters.Count;
         var isSnapshot = size is null || size > Math.Max(MinDeltasSize, ledger.Window.SnapshotCount);
         _deltasSize = isSnapshot ? 0 : size;
@@ -52,10 +43,4 @@ internal sealed class ProgressWriter
 
     /// <summary>Records that the last encoded save was applied.</summary>
     public void Confirm() => _isConfirmed = true;
-
-    /// <summary>While a member's release can't apply deltas, every save is a snapshot, in the older format.</summary>
-    private static (ProgressPart Part, byte[] Content) EncodeWithoutDeltas(
-        Ledger ledger,
-        IReadOnlySet<PendingEvent> becomingLetters
-    ) => (ProgressPart.Position, ledger.TakeDelta(isSnapshot: true, becomingLetters).ToProgress().ToArray());
 }

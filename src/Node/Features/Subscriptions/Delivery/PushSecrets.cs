@@ -62,11 +62,7 @@ internal sealed record PushSecrets(
             : null;
 
     /// <summary>Rotates to a new key. The current one keeps signing while receivers change over.</summary>
-    /// <param name="stateVersion">
-    /// The cluster's state version. Below <c>OfSubscriptionInfo</c>, not all nodes can read <see cref="OlderKeys"/>, so
-    /// only one former key is stored.
-    /// </param>
-    public PushSecrets With(byte[] key, DateTimeOffset now, int stateVersion)
+    public PushSecrets With(byte[] key, DateTimeOffset now)
     {
         if (key.AsSpan().SequenceEqual(Key))
         {
@@ -74,10 +70,7 @@ internal sealed record PushSecrets(
         }
 
         var older = RetiredAt(now).Take(MaximumOlderKeys).ToList();
-        return new PushSecrets(key, Key, now + _overlap, Headers)
-        {
-            OlderKeys = older.Count > 0 && Writable.At(stateVersion).SubscriptionInfo ? older : null,
-        };
+        return new PushSecrets(key, Key, now + _overlap, Headers) { OlderKeys = older.Count > 0 ? older : null };
     }
 
     /// <summary>The keys that sign at a time, newest first.</summary>

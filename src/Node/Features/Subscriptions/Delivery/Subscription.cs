@@ -121,8 +121,8 @@ internal sealed class Subscription : IDeliveries
     /// </summary>
     public string BudgetOwner => Owner.HasQuota ? $"token {Owner.Token}" : Name;
 
-    // Whether Debezium's envelope adds the row's key as a column. Release 0.4.0 (state version 6) always adds it, so
-    // the receivers of the subscriptions that it created may rely on it.
+    // Whether Debezium's envelope adds the row's key as a column. A subscription from state version 6 has always had
+    // it, so its receivers may rely on it.
     public bool HasKeyColumn => Definition.KeyColumn ?? Owner.IsOfStateVersion6;
 
     public EventIds Ids { get; }

@@ -117,18 +117,6 @@ internal sealed record SubscriptionDefinition
         return null;
     }
 
-    /// <summary>The oldest entry format whose readers deliver the events that it asks for.</summary>
-    public byte EntryFormatIn(TableDefinition table)
-    {
-        // Release 0.4.0 ignores keyColumn, and always adds that column.
-        var omitsKey = Format == EventFormat.Debezium && KeyColumn == false;
-        _ = RowFilter.Bind(Where.Select(Core.Tables.Where.Parse)!, table, out var filter);
-        return filter
-            .Filters.Select(static bound => bound.EntryFormat)
-            .Append(omitsKey ? EntryFormats.OfSubscriptionOptions : EntryFormats.OfSubscriptions)
-            .Max();
-    }
-
     public static string NameOf(ChangeOperation operation) =>
         operation switch
         {

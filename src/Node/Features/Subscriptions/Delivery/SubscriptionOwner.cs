@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </summary>
 /// <remarks>
 /// Before state version 6 there was no such row, so those subscriptions have <see cref="None"/> until an administrator
-/// names an owner. Release 0.4.0 (state version 6) writes only the three parameters. Later ones add
+/// names an owner. A row from state version 6 has only the three parameters. Later ones also have
 /// <see cref="IsStated"/> and <see cref="MadeWith"/>.
 /// </remarks>
 /// <param name="Token">The token's name; null when the nodes required no token.</param>
@@ -27,17 +27,17 @@ internal sealed record SubscriptionOwner(string? Token, bool HasQuota, bool HasO
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsStated { get; init; }
 
-    /// <summary>The newest state version of the release that created the subscription; null up to 0.4.0.</summary>
+    /// <summary>The newest state version of the release that created the subscription, if it is stored.</summary>
     public int? MadeWith { get; init; }
 
     /// <summary>
     /// Whether other read-only tokens are forbidden to take its events. That holds with <see cref="IsStated"/>.
-    /// Release 0.4.0 did not record that, so its subscriptions are exclusive whenever the owner has a quota.
+    /// A row without <see cref="MadeWith"/> does not record that, and is exclusive whenever the owner has a quota.
     /// </summary>
     [JsonIgnore]
     public bool IsExclusive => IsStated || (MadeWith is null && HasQuota);
 
-    /// <summary>Whether release 0.4.0 created the subscription.</summary>
+    /// <summary>Whether the row has the form of state version 6.</summary>
     [JsonIgnore]
     public bool IsOfStateVersion6 => HasOwnIds && MadeWith is null;
 

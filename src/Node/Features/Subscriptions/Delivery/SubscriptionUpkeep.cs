@@ -1,5 +1,3 @@
-using RaftCluster.StateMachine;
-
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
@@ -75,10 +73,7 @@ internal sealed partial class SubscriptionUpkeep(Subscription subscription, Subs
         }
 
         // Parking drops a blocked key's backlog from memory, to be read again later.
-        ledger.Window.ParkBlockedLanes(
-            Writable.At(services.Consensus.StateVersion),
-            subscription.Definition.HasTotalOrder
-        );
+        ledger.Window.ParkBlockedLanes(subscription.Definition.HasTotalOrder);
     }
 
     /// <summary>

@@ -120,7 +120,6 @@ public sealed class PushTests : IAsyncLifetime
     [InlineData(""","keyColumn":false""", true, """{"n":1}""")]
     public async Task Debezium_row_has_its_key_if_asked_or_made_by_0_4_0(string members, bool isEarlier, string row)
     {
-        _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfSubscriptionInfo;
         await _node.ExpectAsync(201, "PUT", "/v1/tables/t", "{}");
         await DefineAsync();
         if (isEarlier)
@@ -241,7 +240,6 @@ public sealed class PushTests : IAsyncLifetime
     [Fact]
     public async Task Every_secret_of_the_last_day_verifies()
     {
-        _node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfSubscriptionInfo;
         List<string> secrets = [await DefineAsync()];
         while (secrets.Count < 4)
         {

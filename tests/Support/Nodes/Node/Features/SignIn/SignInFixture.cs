@@ -2,7 +2,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Features.SignIn;
@@ -49,7 +48,6 @@ public abstract class SignInFixture : IAsyncLifetime
             ApiTime
         );
         Leader.Consensus.Clock = Follower.Consensus.Clock = _clock;
-        Leader.Consensus.StateVersion = Follower.Consensus.StateVersion = EntryCodec.Format;
         Provider.Jwks = MockProvider.SetOf(Key.Jwk());
         await ExpectAsync(201, "PUT /v1/tables/notes {}");
     }

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -17,6 +18,15 @@ internal static class IndexedTable
         Assert.Equal(201, (await node.DefineAsync(more)).Status);
         return node;
     }
+
+    /// <summary>Reports a low disk, on which a build does not sort, but goes by the order of the rows.</summary>
+    public static void PreventSorting(this TestNode node) =>
+        node.Consensus.VotersLowOnSpace = [
+            new(new ConfiguredMember(node.Self, MemberRole.Voter, Promotion.Auto), 1, TimeSpan.Zero)
+            {
+                DiskSpace = new PeerDiskSpace(0, IsLow: true),
+            },
+        ];
 
     public static Task<Answer> DefineAsync(this TestNode node, string more = "") =>
         node.SendAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{Columns}}{{more}}]}""");
