@@ -7,6 +7,7 @@ using RaftCluster.Node.Features.SignIn;
 using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Http;
+using RaftCluster.Node.Migrations;
 using RaftCluster.Node.Operations.Metrics;
 
 namespace RaftCluster.Node.Host;
@@ -23,7 +24,7 @@ internal static class NodeFeatures
     public static IFeature[] Create(BackupSource? backups = null, LeaderlessNode? leaderless = null) =>
         [
             new LeaderlessFeature(leaderless),
-            new SitesFeature(),
+            new SitesFeature(SiteMigration.Find),
             new BackupsFeature(backups),
             new SignInFeature(),
             new SubscriptionsFeature(),

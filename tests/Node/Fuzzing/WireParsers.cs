@@ -208,9 +208,7 @@ internal static class WireParsers
             [
                 .. changes
                     .Where(static change => change.Kind != SiteChangeKind.Commit)
-                    .Select(static change =>
-                        IncomingChanges.ParseAndValidate(change, TextParsers.Table, now: long.MaxValue, rows: null!)
-                    ),
+                    .Select(static change => IncomingChanges.ParseAndValidate(change, TextParsers.Table)),
             ];
         }
         catch (Exception wrong) when (wrong is LinkException or JsonException)

@@ -1,11 +1,13 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Operations.Metrics;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>Sites: clusters that share tables, and pull each other's changes.</summary>
-internal sealed class SitesFeature : IFeature
+/// <param name="findMigration">Returns the transaction that upgrades the site's stored identity; null for none.</param>
+internal sealed class SitesFeature(Func<IRowReader, Transaction?> findMigration) : IFeature
 {
     private SiteService _sites = null!;
 
@@ -28,7 +30,7 @@ internal sealed class SitesFeature : IFeature
             IsKeptAlive = node.Leases.IsKeptAlive,
             IsDiskLow = () => DiskSpaceChecks.IsLow(node),
         };
-        _sites = new SiteService(local, node.Options, logging.CreateLogger("RaftCluster.Node.Sites"));
+        _sites = new SiteService(local, node.Options, findMigration, logging.CreateLogger("RaftCluster.Node.Sites"));
         node.Add(_sites);
         node.Sites = new SiteRules(node, _sites);
         node.SharedRows = new SharedHandlers();

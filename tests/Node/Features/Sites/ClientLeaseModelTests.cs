@@ -14,20 +14,18 @@ public sealed class ClientLeaseModelTests
 {
     private long _now = 1_000_000_000;
 
-    public static MatrixTheoryData<string, bool, byte> Cases { get; } =
-        new(["newest", "record", "merge"], [false, true], [PageFormats.Third, PageFormats.Second]);
+    public static MatrixTheoryData<string, bool> Cases { get; } = new(["newest", "record", "merge"], [false, true]);
 
     [Theory, Long]
     [MemberData(nameof(Cases))]
-    public void Rows_end_with_the_lease_at_all_sites(string rule, bool replaces, byte lastFormat)
+    public void Rows_end_with_the_lease_at_all_sites(string rule, bool replaces)
     {
         using ModelSite one = new(0, rule, () => ++_now),
             two = new(1, rule, () => ++_now);
-        using ModelSite three = new(2, rule, () => ++_now, lastFormat);
+        using ModelSite three = new(2, rule, () => ++_now);
         ModelSite[] sites = [one, two, three];
         Meet(sites);
-        var staysOnLease = !replaces && lastFormat == PageFormats.Third;
-        Gen.Int.Seeded().Sample(seed => Run(sites, new Random(seed), replaces, staysOnLease), iter: 60, threads: 1);
+        Gen.Int.Seeded().Sample(seed => Run(sites, new Random(seed), replaces), iter: 60, threads: 1);
     }
 
     [Fact]
@@ -83,7 +81,7 @@ public sealed class ClientLeaseModelTests
         }
     }
 
-    private void Run(ModelSite[] sites, Random random, bool replaces, bool staysOnLease)
+    private void Run(ModelSite[] sites, Random random, bool replaces)
     {
         string[] keys = [$"{_now}a", $"{_now}b"];
         var lease = sites[0].Grant();
@@ -103,6 +101,6 @@ public sealed class ClientLeaseModelTests
         }
 
         Meet(sites);
-        Assert.All(keys, key => Assert.True(AgreedValue(sites, key) is null || !staysOnLease));
+        Assert.All(keys, key => Assert.True(AgreedValue(sites, key) is null || replaces));
     }
 }

@@ -88,23 +88,6 @@ public sealed class ClientLeaseTests
         await us.SeesAsync("k", null);
     }
 
-    [Fact]
-    public async Task Older_site_hears_of_the_lease_only_after_its_upgrade()
-    {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
-        us.Consensus.StateVersion = 5;
-        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
-        await eu.SetAsync($"k?lease={await GrantAsync(eu, "1h")}", "{}");
-        await us.SeesAsync("k", "{}");
-        Assert.True(SharedRecord.Read(Assert.Single(us.RowsOf(SystemTables.Versions)).Value).Expiries.IsEmpty);
-        Assert.Equal(2, OwnOf(us).MergeRulesVersion);
-
-        us.Consensus.StateVersion = 6;
-
-        await us.WhenRowsAsync("the row has a lease", () => Assert.Single(us.RowsOf()).Lease != 0);
-    }
-
     /// <summary>Makes a lease that does not run out, however slow the machine is.</summary>
     private static async Task<long> GrantAsync(TestNode site, string ttl)
     {

@@ -54,7 +54,7 @@ public sealed class DefinitionSyncTests
     {
         const string Other = "/v1/tables/other";
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
+        await using var us = await StartAsync("us");
         await eu.WriteAsync("PUT", Other, """{"sites":["eu","us"]}""");
         await ShareAsync(Limited(10), eu, us);
         await eu.SetAsync("gone", "{}");
@@ -77,7 +77,7 @@ public sealed class DefinitionSyncTests
         if (leaves)
         {
             await us.WriteAsync("PUT", $"{Table}?force=true", """{"sites":[]}""");
-            await eu.IsUnsharedAsync();
+            await HasSitesAsync(eu, "eu unheard");
             return;
         }
 
@@ -85,7 +85,7 @@ public sealed class DefinitionSyncTests
         await us.SeesAsync("new", "{}");
         await us.SeesAsync("gone", null);
 
-        static string Limited(int rows) => $$"""{"sites":["eu","us"],"maxRows":{{rows}}}""";
+        static string Limited(int rows) => $$"""{"sites":["eu","us","unheard"],"maxRows":{{rows}}}""";
     }
 
     [Theory, Long]
@@ -105,21 +105,20 @@ public sealed class DefinitionSyncTests
     }
 
     [Fact]
-    public async Task Site_whose_clock_was_ahead_says_so_and_its_rows_can_be_carried_over()
+    public async Task Rows_of_a_site_whose_clock_was_centuries_ahead_can_be_carried_over()
     {
         await using var eu = await StartAsync("eu");
         List<Row> saved;
-        await using (var wrong = await StartAsync("us", static options => options with { StateVersion = 5 }))
+        await using (var wrong = await StartAsync("us"))
         {
             await ShareAsync("""{"sites":["eu","us"]}""", eu, wrong);
             await eu.SetAsync("early", "{}");
             await wrong.SeesAsync("early", "{}");
             var right = wrong.Consensus.EntryTime;
-            wrong.Consensus.EntryTime = () => right() + (long)TimeSpan.FromDays(365).TotalMicroseconds;
+            wrong.Consensus.EntryTime = () => right() + (long)TimeSpan.FromDays(365 * 250).TotalMicroseconds;
             await wrong.SetAsync("late", "{}");
             wrong.Consensus.EntryTime = right;
-            await wrong.WaitsAsync("clock", "A clock was far ahead");
-            await eu.WaitsAsync("clock", "s ahead");
+            await eu.WaitsAsync("clock", "A clock was far ahead");
             saved = wrong.RowsOf();
         }
 
@@ -162,7 +161,7 @@ public sealed class DefinitionSyncTests
             using var request = new HttpRequestMessage(HttpMethod.Get, "/v1/sites/us/changes?from=1&wait=0s");
             request.Headers.TryAddWithoutValidation(
                 "Accept",
-                $"{SitePage.ContentType}; format=2; list={SiteIds.Text(list)}"
+                $"{SitePage.ContentType}; format=7; list={SiteIds.Text(list)}"
             );
             using var answer = await eu.Http.SendAsync(request);
             return SitePage.Read(await answer.Content.ReadAsByteArrayAsync());

@@ -15,13 +15,11 @@ public sealed class DeltaLinkTests
 {
     private const string Definition = """{"sites":["eu","us"],"conflicts":"merge"}""";
 
-    [Theory]
-    [InlineData(6, true)]
-    [InlineData(5, false)]
-    public async Task Only_a_site_with_state_version_6_receives_deltas(int stateVersion, bool hasDeltas)
+    [Fact]
+    public async Task Changes_of_a_large_row_travel_as_deltas()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", options => options with { StateVersion = stateVersion });
+        await using var us = await StartAsync("us");
         await using var received = await ReceivedChanges.StartAsync(eu);
         await ShareLargeRowAsync(eu, us, received);
 
@@ -31,8 +29,7 @@ public sealed class DeltaLinkTests
             await us.SeesAsync("k", Row(number));
         }
 
-        Assert.Equal(hasDeltas, received.Deltas > received.LargeRows);
-        Assert.Equal(hasDeltas, received.Deltas > 0);
+        Assert.True(received.Deltas > received.LargeRows);
     }
 
     [Fact]

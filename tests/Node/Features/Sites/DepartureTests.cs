@@ -319,7 +319,7 @@ public sealed class DepartureTests
     }
 
     [Fact]
-    public async Task Silence_of_an_older_site_ends_the_sharing_only_when_all_are_silent()
+    public async Task Silence_of_a_site_ends_the_sharing_only_when_all_are_silent()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
@@ -336,7 +336,11 @@ public sealed class DepartureTests
             var local = new LocalSite(us.Consensus, us.Store, new(), us.Time, (_, _) => null);
             using var before = us.Store.Read();
             var site = SiteRow.Read(before, name)!;
-            var head = new PageHead(new OwnSite(name, site.Id), "0.2.0", 0, 0, site.Position, 0, []);
+            var head = new PageHead(new OwnSite(name, site.Id), "", 0, 0, site.Position, 0, [])
+            {
+                // It still shares the table, in an edition that does not explain why it omits this site.
+                SharedWithOthersOnly = [new(site.Copied[0].RemoteBase, Edition: 1)],
+            };
             Assert.True(
                 await new Departures(local).HandleAsync(
                     OwnSite.Read(before)!,

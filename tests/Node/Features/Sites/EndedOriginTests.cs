@@ -106,24 +106,6 @@ public sealed class EndedOriginTests
         Assert.Equal(lost, await us.ConflictsAsync());
     }
 
-    [Fact, Long]
-    public async Task New_rows_keep_all_origins_for_a_site_of_state_version_6()
-    {
-        await using var eu = await StartAsync("eu", static options => options with { StateVersion = 6 });
-        await using var us = await StartAsync("us", SweepOften);
-        await ShareAsync("""{"sites":["eu","us"],"conflicts":"record"}""", eu, us);
-        await us.SetAsync("job", "{}");
-        await us.SetAsync("job", null);
-        await us.WhenRowsAsync("the tombstone is forgotten", () => OriginsOf(us, "job") == 0);
-
-        await UseNewOriginAsync(us);
-        await us.SetAsync("job", """{"n":2}""");
-        await eu.SeesAsync("job", """{"n":2}""");
-
-        Assert.Empty(await eu.ConflictsAsync());
-        Assert.Equal(2, OriginsOf(us, "job"));
-    }
-
     private static NodeOptions SweepOften(NodeOptions options) =>
         options with
         {

@@ -90,7 +90,7 @@ public sealed class ExpiredValueTests
         {
             var record = Of("k", "{}", 5) with { BeforeExpiry = [earlier.ToArray()] };
             var change = new SiteChange(SiteChangeKind.Row, "t", record.ToArray());
-            return IncomingChanges.ParseAndValidate(change, table, now: 5, rows);
+            return IncomingChanges.ParseAndValidate(change, table);
         }
 
         static SharedRecord Of(string key, string value, long time) =>

@@ -64,20 +64,18 @@ public sealed class FailoverRetryTests : IDisposable
         }
     }
 
-    [Theory]
-    [InlineData(10, "true", 2)]
-    [InlineData(9, null, 3)]
-    public async Task Marked_retry_is_replayed_without_a_failover(int stateVersion, string? replayed, int sum)
+    [Fact]
+    public async Task Marked_retry_is_replayed_without_a_failover()
     {
-        await using var eu = await StartAtAsync("eu", stateVersion);
-        await using var us = await StartAtAsync("us", stateVersion);
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Newest, eu, us);
         await AddAsync(eu, "a");
         await us.SeesAsync("k", """{"n":1}""");
 
-        Assert.Equal(replayed, (await AddAsync(us, "a", Retry))["Raft-Replayed"]);
+        Assert.Equal("true", (await AddAsync(us, "a", Retry))["Raft-Replayed"]);
         Assert.Equal(200, (await AddAsync(us, "never-sent", Retry)).Status);
-        Assert.Equal($$"""{"n":{{sum}}}""", (await us.GetAsync(Counter)).Text);
+        Assert.Equal("""{"n":2}""", (await us.GetAsync(Counter)).Text);
     }
 
     [Theory]
@@ -86,8 +84,8 @@ public sealed class FailoverRetryTests : IDisposable
     [InlineData("PATCH", Counter, """{"n":NEXT}""")]
     public async Task Retry_of_a_sum_is_unknown_while_another_site_is_cut_off(string method, string path, string body)
     {
-        await using var eu = await StartAtAsync("eu", stateVersion: 10);
-        await using var us = await StartAtAsync("us", stateVersion: 10);
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Sums, eu, us);
         await AddAsync(eu, "first");
         await SendAsync(eu, 2);
@@ -124,8 +122,8 @@ public sealed class FailoverRetryTests : IDisposable
     [Fact]
     public async Task Retry_of_a_sum_waits_for_a_first_attempt_that_is_on_its_way()
     {
-        await using var eu = await StartAtAsync("eu", stateVersion: 10);
-        await using var us = await StartAtAsync("us", stateVersion: 10);
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Sums, eu, us);
 
         for (var key = 0; key < 20; key++)
@@ -167,8 +165,8 @@ public sealed class FailoverRetryTests : IDisposable
     [Fact]
     public async Task Retry_is_unknown_if_a_copy_may_have_brought_its_first_attempt()
     {
-        await using var eu = await StartAtAsync("eu", stateVersion: 10);
-        await using var us = await StartAtAsync("us", stateVersion: 10);
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await eu.WriteAsync("PUT", Table, Newest);
         await AddAsync(eu, "copied");
         await ShareAsync(Newest, eu, us);
@@ -194,8 +192,8 @@ public sealed class FailoverRetryTests : IDisposable
     [Fact]
     public async Task Unmarked_keys_are_independent_until_a_failover()
     {
-        await using var eu = await StartAtAsync("eu", stateVersion: 10);
-        await using var us = await StartAtAsync("us", stateVersion: 10);
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Newest, eu, us);
         await AddAsync(eu, "a");
         await us.SeesAsync("k", """{"n":1}""");
@@ -354,7 +352,7 @@ public sealed class FailoverRetryTests : IDisposable
     }
 
     [Fact]
-    public async Task Receipts_have_their_own_limit_and_stay_out_of_older_pages()
+    public async Task Receipts_have_their_own_limit()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us", options => options with { IdempotencyKeys = 2 });
@@ -373,19 +371,10 @@ public sealed class FailoverRetryTests : IDisposable
         Assert.Equal("true", (await us.SendAsync("PUT", "/v1/kv/own", "", "Idempotency-Key: own"))["Raft-Replayed"]);
         using var received = us.Store.Read();
         Assert.Equal(["2", "1"], received.ReceiptsStoredSince(0).Select(static one => Receipt.Of(one).Request.Key));
-        Assert.Equal((0, 5), (Sent(PageFormats.Fifth), Sent(PageFormats.Sixth)));
-
-        int Sent(byte format)
-        {
-            using var rows = eu.Store.Read();
-            var builder = new SitePageBuilder(rows, new(), OwnOf(eu), SiteRow.Read(rows, "us")!, OwnOf(us).Id, eu.Time)
-            {
-                Format = format,
-            };
-            return SiteChange
-                .ReadAll(builder.ReadLog(1).Changes)
-                .Count(static change => change.Kind == SiteChangeKind.Receipt);
-        }
+        using var rows = eu.Store.Read();
+        var builder = new SitePageBuilder(rows, new(), OwnOf(eu), SiteRow.Read(rows, "us")!, OwnOf(us).Id, eu.Time);
+        var sent = SiteChange.ReadAll(builder.ReadLog(1).Changes);
+        Assert.Equal(5, sent.Count(static change => change.Kind == SiteChangeKind.Receipt));
     }
 
     [Fact, Long]
@@ -446,12 +435,5 @@ public sealed class FailoverRetryTests : IDisposable
             using var rows = site.Store.Read();
             return KnownFailovers.Read(rows).Of("eu")?.Phase == (command == "failback" ? null : FailoverPhase.Standby);
         }
-    }
-
-    private static async Task<TestNode> StartAtAsync(string name, int stateVersion)
-    {
-        var site = await StartAsync(name, options => options with { StateVersion = stateVersion });
-        site.Consensus.EntryFormat = stateVersion;
-        return site;
     }
 }

@@ -39,8 +39,8 @@ public sealed class FailoverStateTests
     [InlineData(Newest, true)]
     public async Task Guards_move_and_earlier_fences_are_rejected(string table, bool isForced)
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(table, eu, us);
         var (first, bare) = (await LockAsync(eu, "pay"), await LockAsync(eu, "bare", guards: false));
         var own = await LockAsync(us, "us");
@@ -80,25 +80,6 @@ public sealed class FailoverStateTests
     }
 
     [Fact]
-    [Long]
-    public async Task Guard_that_cannot_move_stops_a_planned_failover()
-    {
-        await using var eu = await StartAsync("eu", static options => options with { StateVersion = 8 });
-        await using var us = await StartSiteAsync("us");
-        await ShareAsync(Homes, eu, us);
-        Assert.Contains(
-            "rows of eu, without its fences",
-            await RunAsync(us, "site check eu"),
-            StringComparison.Ordinal
-        );
-        await LockAsync(eu, "pay");
-
-        var report = await RunAsync(us, FailOver, ExitCodes.ReplicasDiffer);
-
-        Assert.Contains("missing  lock/pay", report, StringComparison.Ordinal);
-    }
-
-    [Fact]
     public Task Active_site_alone_changes_and_delivers_expiries() => CheckExpiriesAsync(Homes);
 
     [Fact]
@@ -108,8 +89,8 @@ public sealed class FailoverStateTests
     [Fact]
     public async Task Check_and_failback_undo_no_revocation()
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Newest, eu, us);
         await eu.WriteAsync("PUT", "/v1/tokens/web", """{"role":"write"}""");
         await eu.WriteAsync("PUT", "/v1/tokens/app", """{"role":"write"}""");
@@ -138,8 +119,8 @@ public sealed class FailoverStateTests
     [InlineData("us", "eu")]
     public async Task Tables_that_two_sites_ensure_at_once_are_united(string first, string second)
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await eu.WriteAsync(
             "POST",
             $"{Table}/ensure",
@@ -163,8 +144,8 @@ public sealed class FailoverStateTests
     [Long]
     public async Task Site_is_unfit_while_its_homes_wait_for_a_lost_site()
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"us"}}""", eu, us);
 
         await UntilAsync(async () =>
@@ -182,8 +163,8 @@ public sealed class FailoverStateTests
     [InlineData("dropped", """{"a":1,"c":null}""")]
     public async Task Later_edition_gains_ensured_columns_unless_it_dropped_them(string extra, string expected)
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await eu.WriteAsync("POST", $"{Table}/ensure", Definition("dropped"));
         await RunAsync(eu, "table drop-column t dropped");
         await eu.WriteAsync("POST", $"{Table}/ensure", Definition("c"));
@@ -205,8 +186,8 @@ public sealed class FailoverStateTests
     [Fact, Long]
     public async Task Feed_of_locks_starts_at_a_fence_from_before_any_switch()
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Homes, eu, us);
         var fences = new List<long>();
         for (var round = 0; round < 3; round++)
@@ -235,8 +216,8 @@ public sealed class FailoverStateTests
     [InlineData(false)]
     public async Task Drill_leaves_a_guard_of_two_homes_where_it_was(bool isAtEu)
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Homes, eu, us);
         await LockAsync(isAtEu ? eu : us, "u");
 
@@ -250,9 +231,9 @@ public sealed class FailoverStateTests
     [Fact, Long]
     public async Task Third_site_brings_the_guards_of_a_lost_site()
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
-        await using var ap = await StartSiteAsync("ap");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
         await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu"}}""", eu, us, ap);
         await SeparateAsync(eu, us);
         Assert.Equal(201, await PutAsync(eu, "pay", await LockAsync(eu, "pay")));
@@ -267,10 +248,10 @@ public sealed class FailoverStateTests
     [Fact, Long]
     public async Task Relayed_guards_apply_once_their_site_is_forced_out()
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
-        await using var ap = await StartSiteAsync("ap");
-        await using var sa = await StartSiteAsync("sa");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await using var sa = await StartAsync("sa");
         await ShareAsync("""{"sites":["eu","us","ap","sa"]}""", eu, us, ap, sa);
         await SeparateAsync(eu, us);
         Assert.Equal(201, await PutAsync(sa, "healthy", await LockAsync(sa, "healthy")));
@@ -289,10 +270,10 @@ public sealed class FailoverStateTests
     [Fact, Long]
     public async Task Guards_and_their_drops_follow_the_rows_over_two_relays()
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
-        await using var ap = await StartSiteAsync("ap");
-        await using var sa = await StartSiteAsync("sa");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await using var sa = await StartAsync("sa");
         await ShareAsync("""{"sites":["eu","us","ap","sa"]}""", eu, us, ap, sa);
         await LockAsync(eu, "old");
         await us.WhenRowsAsync(
@@ -314,8 +295,8 @@ public sealed class FailoverStateTests
     [Fact, Long]
     public async Task Guard_is_dropped_if_that_news_arrives_during_the_failover()
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Newest, eu, us);
         await LockAsync(us, "both");
         await LockAsync(eu, "both");
@@ -336,8 +317,8 @@ public sealed class FailoverStateTests
     [Fact, Long]
     public async Task Commands_name_the_leases_and_guards_that_do_not_move()
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Homes, eu, us);
         await eu.SetAsync("job?ttl=1h", "{}");
         Assert.DoesNotContain("lease", await RunAsync(us, "site check eu"), StringComparison.Ordinal);
@@ -366,9 +347,9 @@ public sealed class FailoverStateTests
     [InlineData("--force")]
     public async Task Failover_ignores_outdated_relayed_guards(string option)
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
-        await using var ap = await StartSiteAsync("ap");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
         await ShareAsync("""{"sites":["eu","us","ap"]}""", eu, us, ap);
         Assert.Equal(201, await PutAsync(eu, "old", await LockAsync(eu, "old")));
         await ap.SeesAsync("old", "{}");
@@ -387,16 +368,16 @@ public sealed class FailoverStateTests
     [Fact, Long]
     public async Task Forced_failover_ignores_relayed_guards_of_a_replaced_cluster()
     {
-        await using var lost = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
-        await using var ap = await StartSiteAsync("ap");
+        await using var lost = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
         await ShareAsync("""{"sites":["eu","us","ap"]}""", lost, us, ap);
         await LockAsync(lost, "old");
         await MeetAsync(lost, ap);
         await MeetAsync(ap, us);
         await SeparateAsync(lost, us);
         await SeparateAsync(lost, ap);
-        await using var eu = await StartSiteAsync("eu");
+        await using var eu = await StartAsync("eu");
         await eu.WriteAsync("PUT", Table, """{"sites":["eu","us","ap"]}""");
         await LockAsync(eu, "new");
         await RunAsync(us, "site remove eu");
@@ -415,8 +396,8 @@ public sealed class FailoverStateTests
     [Fact, Long]
     public async Task Check_names_the_guards_that_stay_and_the_longest_offer_moves()
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Newest, eu, us);
         await eu.WriteAsync("PUT", "/v1/locks/local?ttl=1h&guard=a");
 
@@ -440,8 +421,8 @@ public sealed class FailoverStateTests
     [Fact, Long]
     public async Task Standby_changes_no_row_through_etcd_or_a_release()
     {
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Newest, eu, us);
         var held = await LockAsync(eu, "bare", guards: false);
         await eu.SetAsync("job?ttl=1h", "{}");
@@ -465,9 +446,9 @@ public sealed class FailoverStateTests
     public async Task Site_stays_unfit_after_an_election_during_its_first_copy()
     {
         const string Fit = "/readyz?sites=true&exclude=store";
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
-        await using var proxy = new HeadOnlyProxy(eu);
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var proxy = PageProxy.OfHeads(eu);
         await eu.WriteAsync("PUT", Table, Newest);
         var value = $$"""{"text":"{{new string('x', 1_000_000)}}"}""";
         for (var index = 0; index < 40; index++)
@@ -497,8 +478,8 @@ public sealed class FailoverStateTests
     private static async Task CheckExpiriesAsync(string table)
     {
         const string Deletes = """{"table":"t","on":["delete"],"order":"total"}""";
-        await using var eu = await StartSiteAsync("eu");
-        await using var us = await StartSiteAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(table, eu, us);
         await eu.WriteAsync("PUT", "/v1/subscriptions/due", Deletes);
         await eu.WriteAsync("PUT", "/v1/subscriptions/local", Deletes);
@@ -518,13 +499,6 @@ public sealed class FailoverStateTests
             ("job", "later", "job"),
             (await TakeAsync(us, "due"), await TakeAsync(eu, "due"), await TakeAsync(eu, "local"))
         );
-    }
-
-    private static async Task<TestNode> StartSiteAsync(string name)
-    {
-        var site = await StartAsync(name);
-        site.Consensus.EntryFormat = EntryFormats.OfHandovers;
-        return site;
     }
 
     private static async Task<string?> TakeAsync(TestNode site, string subscription) =>

@@ -25,14 +25,7 @@ public sealed class ForgottenSumTests : IDisposable
         [
             .. Enumerable
                 .Range(0, 3)
-                .Select(at => new ModelSite(
-                    at,
-                    "merge",
-                    () => _now += 10,
-                    PageFormats.Seventh,
-                    hasRealId: true,
-                    Columns
-                )),
+                .Select(at => new ModelSite(at, "merge", () => _now += 10, hasRealId: true, Columns)),
         ];
         Meet(_sites);
     }
@@ -223,14 +216,7 @@ public sealed class ForgottenSumTests : IDisposable
         [
             .. Enumerable
                 .Range(0, 3)
-                .Select(at => new ModelSite(
-                    at,
-                    "merge",
-                    () => _now += 10,
-                    PageFormats.Seventh,
-                    hasRealId: true,
-                    Columns
-                )),
+                .Select(at => new ModelSite(at, "merge", () => _now += 10, hasRealId: true, Columns)),
         ];
         try
         {

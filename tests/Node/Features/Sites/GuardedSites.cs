@@ -64,11 +64,9 @@ internal sealed class GuardedSites : IAsyncDisposable
     private async Task<TestNode> StartSiteAsync(string name)
     {
         var security = new NodeSecurity(null, AdminTokens.Open(AdminFile, TimeProvider.System, NullLogger.Instance));
-        var site = await TestSites.StartAsync(
+        return await TestSites.StartAsync(
             name,
             options => options with { Security = security, SiteTokens = Path.Combine(_directory, name) }
         );
-        site.Consensus.EntryFormat = EntryFormats.OfMarkedRetries;
-        return site;
     }
 }

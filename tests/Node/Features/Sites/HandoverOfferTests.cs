@@ -64,19 +64,6 @@ public sealed class HandoverOfferTests
     }
 
     [Fact]
-    public async Task Site_that_may_have_older_nodes_offers_nothing()
-    {
-        await using var eu = await StartAsync("eu");
-        var offers = new HandoverOffers(new LocalSite(eu.Consensus, eu.Store, new(), eu.Time, static (_, _) => null));
-        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us","ap"]}""");
-        Assert.NotNull(offers.To("us"));
-
-        eu.Consensus.StateVersion = 8;
-
-        Assert.Null(offers.To("us"));
-    }
-
-    [Fact]
     public void List_replaces_only_lists_of_its_own_history()
     {
         var lists = GuardList.Newest([

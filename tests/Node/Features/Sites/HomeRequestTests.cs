@@ -98,23 +98,17 @@ public sealed class HomeRequestTests
         await us.WriteAsync("PUT", Row, """{"n":3}""", $"If-None-Match: {(await eu.GetAsync(Row))["ETag"]}");
     }
 
-    [Theory]
-    [InlineData(5, 200, null)]
-    [InlineData(4, 504, "unknown")]
-    public async Task Repeated_conditional_write_is_never_told_that_it_failed(
-        int stateVersion,
-        int status,
-        string? outcome
-    )
+    [Fact]
+    public async Task Repeated_conditional_write_is_never_told_that_it_failed()
     {
-        await using var eu = await StartAsync("eu", options => options with { StateVersion = stateVersion });
+        await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await ShareAsync(HomeAt("eu"), eu, us);
         string[] headers = [$"If-Match: {(await us.SendAsync("PUT", Row, "{}", Patiently))["ETag"]}", Patiently];
         var first = await us.SendAsync("PUT", Row, """{"n":1}""", [.. headers, "Idempotency-Key: a"]);
         var second = await us.SendAsync("PUT", Row, """{"n":1}""", [.. headers, "Idempotency-Key: a"]);
-        Assert.Equal((200, status), (first.Status, second.Status));
-        Assert.Equal(outcome ?? first["ETag"], outcome is null ? second["ETag"] : second.Outcome);
+        Assert.Equal((200, 200), (first.Status, second.Status));
+        Assert.Equal(first["ETag"], second["ETag"]);
 
         Assert.Equal(422, (await us.SendAsync("PUT", Row, """{"n":2}""", [.. headers, "Idempotency-Key: a"])).Status);
         Assert.Equal(412, (await us.SendAsync("PUT", Row, """{"n":2}""", [.. headers, "Idempotency-Key: b"])).Status);

@@ -20,17 +20,16 @@ public sealed class KeepAliveModelTests
 
     private long _now = 1_000_000_000;
 
-    /// <summary>Each rule, with and without removals, for the formats of the first two sites and the third.</summary>
-    public static MatrixTheoryData<string, bool, string> Cases { get; } =
-        new(["newest", "record", "merge"], [false, true], ["22", "33", "32", "55", "76", "77"]);
+    /// <summary>Each rule, with and without removals.</summary>
+    public static MatrixTheoryData<string, bool> Cases { get; } = new(["newest", "record", "merge"], [false, true]);
 
     [Theory, Long]
     [MemberData(nameof(Cases))]
-    public void Row_lasts_a_full_term_after_its_last_keep_alive(string rule, bool removes, string formats)
+    public void Row_lasts_a_full_term_after_its_last_keep_alive(string rule, bool removes)
     {
-        using ModelSite one = Site(0, rule, formats[0]),
-            two = Site(1, rule, formats[0]);
-        using var three = Site(2, rule, formats[1]);
+        using ModelSite one = Site(0, rule),
+            two = Site(1, rule);
+        using var three = Site(2, rule);
         ModelSite[] sites = [one, two, three];
         Meet(sites);
         Gen.Int.Seeded().Sample(seed => Run(sites, new Random(seed), removes), iter: 150, threads: 1);
@@ -42,9 +41,9 @@ public sealed class KeepAliveModelTests
     [InlineData("merge")]
     public void Kept_alive_row_outlasts_compactions_and_sweeps(string rule)
     {
-        using ModelSite one = Site(0, rule, '7'),
-            two = Site(1, rule, '7'),
-            three = Site(2, rule, '7');
+        using ModelSite one = Site(0, rule),
+            two = Site(1, rule),
+            three = Site(2, rule);
         ModelSite[] sites = [one, two, three];
         Meet(sites);
         Gen.Int.Seeded()
@@ -60,9 +59,9 @@ public sealed class KeepAliveModelTests
     [InlineData("merge", true)]
     public void Expired_patch_returns_without_its_history(string rule, bool isRelayed)
     {
-        using ModelSite one = Site(0, rule, '7'),
-            two = Site(1, rule, '7'),
-            three = Site(2, rule, '7');
+        using ModelSite one = Site(0, rule),
+            two = Site(1, rule),
+            three = Site(2, rule);
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -85,17 +84,16 @@ public sealed class KeepAliveModelTests
     }
 
     [Theory]
-    [InlineData(PageFormats.Seventh, true, 1)]
-    [InlineData(PageFormats.Seventh, false, 0)]
-    [InlineData(PageFormats.Sixth, true, 0)]
-    public void Expired_value_is_sent_only_where_it_may_be_missing(byte format, bool isCopy, int sent)
+    [InlineData(true, 1)]
+    [InlineData(false, 0)]
+    public void Expired_value_is_sent_only_where_it_may_be_missing(bool isCopy, int sent)
     {
-        using ModelSite one = Site(0, "newest", '7'),
-            two = Site(1, "newest", '7');
+        using ModelSite one = Site(0, "newest"),
+            two = Site(1, "newest");
         one.Do(Put("k"));
         one.Do(new Operation.EndLeases([one.Leased("k")!.Value.Lease], Term: 0));
 
-        var page = one.Answer(two, format, isCopy ? null : one.Revision);
+        var page = one.Answer(two, isCopy ? null : one.Revision);
 
         var change = Assert.Single(SiteChange.ReadAll(page.Changes), static one => one.Kind == SiteChangeKind.Row);
         Assert.Equal(sent, SharedRecord.Read(change.Record).BeforeExpiry.Length);
@@ -111,10 +109,9 @@ public sealed class KeepAliveModelTests
     {
         // Pages take the deadline of such a row from its lease, unless it has passed by the real clock.
         _now = SitePageBuilder.Now(TimeProvider.System) + TimeSpan.MicrosecondsPerHour;
-        using ModelSite one =
-                new(0, rule, () => ++_now, PageFormats.Seventh, beforeSharing: static site => site.Do(Put("k"))),
-            two = Site(1, rule, '7'),
-            three = Site(2, rule, '7');
+        using ModelSite one = new(0, rule, () => ++_now, beforeSharing: static site => site.Do(Put("k"))),
+            two = Site(1, rule),
+            three = Site(2, rule);
         ModelSite[] sites = [one, two, three];
         Meet(sites);
         if (isDeleted)
@@ -131,9 +128,9 @@ public sealed class KeepAliveModelTests
     [Fact]
     public void Set_to_the_current_value_wins_over_an_earlier_concurrent_write()
     {
-        using ModelSite one = Site(0, "merge", '5'),
-            two = Site(1, "merge", '5'),
-            three = Site(2, "merge", '5');
+        using ModelSite one = Site(0, "merge"),
+            two = Site(1, "merge"),
+            three = Site(2, "merge");
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -155,12 +152,11 @@ public sealed class KeepAliveModelTests
     [InlineData("newest")]
     [InlineData("record")]
     [InlineData("merge")]
-    [InlineData("merge", '5')]
-    public void Row_that_a_keep_alive_brings_back_has_the_cut_off_sites_patch(string rule, char format = '3')
+    public void Row_that_a_keep_alive_brings_back_has_the_cut_off_sites_patch(string rule)
     {
-        using ModelSite one = Site(0, rule, format),
-            two = Site(1, rule, format),
-            three = Site(2, rule, format);
+        using ModelSite one = Site(0, rule),
+            two = Site(1, rule),
+            three = Site(2, rule);
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -180,12 +176,11 @@ public sealed class KeepAliveModelTests
     [InlineData("newest")]
     [InlineData("record")]
     [InlineData("merge")]
-    [InlineData("merge", '5')]
-    public void Write_as_a_row_returns_keeps_the_cut_off_sites_patch(string rule, char format = '3')
+    public void Write_as_a_row_returns_keeps_the_cut_off_sites_patch(string rule)
     {
-        using ModelSite one = Site(0, rule, format),
-            two = Site(1, rule, format),
-            three = Site(2, rule, format);
+        using ModelSite one = Site(0, rule),
+            two = Site(1, rule),
+            three = Site(2, rule);
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -212,9 +207,9 @@ public sealed class KeepAliveModelTests
     [InlineData("merge", false)]
     public void Keep_alive_undoes_an_expiry_but_no_delete(string rule, bool isDeleted)
     {
-        using ModelSite one = Site(0, rule, '5'),
-            two = Site(1, rule, '5'),
-            three = Site(2, rule, '5');
+        using ModelSite one = Site(0, rule),
+            two = Site(1, rule),
+            three = Site(2, rule);
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -237,9 +232,9 @@ public sealed class KeepAliveModelTests
     [MemberData(nameof(Outages))]
     public void Expired_patch_conflicts_with_one_that_was_kept_alive(string rule, bool isLater, bool hearsFirst)
     {
-        using ModelSite one = Site(0, rule, '3'),
-            two = Site(1, rule, '3'),
-            three = Site(2, rule, '3');
+        using ModelSite one = Site(0, rule),
+            two = Site(1, rule),
+            three = Site(2, rule);
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -260,9 +255,9 @@ public sealed class KeepAliveModelTests
     [InlineData("record")]
     public void Patch_of_a_returned_row_does_not_replace_an_expired_one(string rule)
     {
-        using ModelSite one = Site(0, rule, '3'),
-            two = Site(1, rule, '3'),
-            three = Site(2, rule, '3');
+        using ModelSite one = Site(0, rule),
+            two = Site(1, rule),
+            three = Site(2, rule);
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -282,9 +277,9 @@ public sealed class KeepAliveModelTests
     [InlineData(true)]
     public void Keep_alive_brings_back_all_versions_that_others_have_ended(bool wasOpen)
     {
-        using ModelSite one = Site(0, "record", '3'),
-            two = Site(1, "record", '3'),
-            three = Site(2, "record", '3');
+        using ModelSite one = Site(0, "record"),
+            two = Site(1, "record"),
+            three = Site(2, "record");
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -322,8 +317,7 @@ public sealed class KeepAliveModelTests
 
     private static Operation.Patch Patch(string json) => new("t", Bytes("k"), Bytes(json), MustExist: true);
 
-    private ModelSite Site(int number, string rule, char format) =>
-        new(number, rule, () => ++_now, (byte)(format - '0'));
+    private ModelSite Site(int number, string rule) => new(number, rule, () => ++_now);
 
     private static Operation.Put Put(string key) =>
         new("t", Bytes(key), Bytes("""{"a":1}"""), "application/json", new LeaseChoice(0, TtlMs));

@@ -14,13 +14,12 @@ public sealed class LongTransactionTests
     private const int Rows = 20;
 
     [Theory, Long]
-    [InlineData("newest", 5)]
-    [InlineData("merge", 5)]
-    [InlineData("newest", 4)]
-    public async Task Short_patches_of_long_rows_arrive_in_one_revision(string rule, int stateVersion)
+    [InlineData("newest")]
+    [InlineData("merge")]
+    public async Task Short_patches_of_long_rows_arrive_in_one_revision(string rule)
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", options => options with { StateVersion = stateVersion });
+        await using var us = await StartAsync("us");
         await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
 
         await PatchLongRowsAsync(eu);
@@ -67,6 +66,7 @@ public sealed class LongTransactionTests
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
         var target = new Uri(eu.Self.Url, $"/v1/sites/us/changes?from={await PatchLongRowsAsync(eu)}");
         using var client = new HttpClient { DefaultRequestVersion = System.Net.HttpVersion.Version10 };
+        client.DefaultRequestHeaders.Add("Accept", $"{SitePage.ContentType}; format={SiteFormat.Current}");
         var stop = TestContext.Current.CancellationToken;
 
         using var answer = await client.GetAsync(target, HttpCompletionOption.ResponseHeadersRead, stop);

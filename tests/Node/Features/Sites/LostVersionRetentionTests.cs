@@ -218,10 +218,7 @@ public sealed class LostVersionRetentionTests
         var record = new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(VersionVector.Empty, [version]));
         Assert.IsType<Proposal.Done>(
             await node.Consensus.ProposeAsync(
-                EntryCodec.EncodeTransactionWithFormat(
-                    EntryFormats.OfLeaderless,
-                    Transaction.Of(new Operation.MergeRow(table, record.ToArray()))
-                ),
+                EntryCodec.EncodeTransaction(Transaction.Of(new Operation.MergeRow(table, record.ToArray()))),
                 Durability.Quorum,
                 TestContext.Current.CancellationToken
             )

@@ -37,23 +37,6 @@ public sealed class MergedTombstoneTests
     }
 
     [Fact, Long]
-    public async Task Tombstones_stay_while_a_site_is_at_state_version_9()
-    {
-        await using var eu = await StartAsync("eu", SweepOften);
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
-        await ShareAsync(Counters, eu, us);
-        await eu.SetAsync("k?ttl=1h", """{"n":1}""");
-        await eu.WriteAsync("DELETE", $"/v1/leases/{eu.RowsOf()[0].Lease}");
-        await eu.SetAsync("later", """{"n":1}""");
-        await us.SeesAsync("later", """{"n":1}""");
-
-        // The sweep that would forget the tombstone only erases its value.
-        await eu.WhenRowsAsync("the value is erased", () => RecordOf(eu).BeforeExpiry.IsEmpty);
-
-        Assert.True(RecordOf(eu).IsDeleted);
-    }
-
-    [Fact, Long]
     public async Task New_counter_under_a_new_origin_replaces_the_other_sites_tombstone()
     {
         await using var eu = await StartAsync("eu");

@@ -23,7 +23,7 @@ internal sealed class ModelSite : IDisposable
     private readonly TemporaryFolder _folder = new();
     private readonly Definitions _definitions = new();
     private readonly Func<long> _clock;
-    private readonly byte _format;
+    private readonly int _mergeRules;
     private readonly string _rule;
     private readonly ulong _base;
     private readonly List<byte[]> _log = [];
@@ -37,30 +37,20 @@ internal sealed class ModelSite : IDisposable
         int number,
         string rule,
         Func<long> clock,
-        byte format = PageFormats.Third,
         bool hasRealId = false,
         string? columns = null,
-        Action<ModelSite>? beforeSharing = null
+        Action<ModelSite>? beforeSharing = null,
+        int mergeRules = 4
     )
     {
         var upperHalf = hasRealId ? SiteNames.HashOf($"s{number}") : (ulong)number + 1;
         (Number, Id, _clock) = (number, (upperHalf << 32) | 1, clock);
-        _format = format;
+        _mergeRules = mergeRules;
         _store = RowStore.Open(Path.Combine(_folder.Path, $"{Id}"), _small);
         Do(Own.ToPut());
-        // Merged rows get branches where the other sites are known to read them. The older model goes without.
-        foreach (
-            var other in Enumerable
-                .Range(0, 3)
-                .Where(other => other != number && format is PageFormats.Third or >= PageFormats.Fifth)
-        )
+        foreach (var other in Enumerable.Range(0, 3).Where(other => other != number))
         {
-            Do(
-                new SiteRow([], 0, [], Format: format >= PageFormats.Fifth ? format : PageFormats.Second)
-                {
-                    Name = $"s{other}",
-                }.ToPut()
-            );
+            Do(new SiteRow([], 0, [], Format: SiteFormat.Current) { Name = $"s{other}" }.ToPut());
         }
 
         beforeSharing?.Invoke(this);
@@ -84,7 +74,7 @@ internal sealed class ModelSite : IDisposable
     /// <summary>How many pages it has needed with whole rows, because it lacked the base of a delta.</summary>
     public int MissedBases { get; private set; }
 
-    private OwnSite Own => new($"s{Number}", Id, Format: _format) { MergeRulesVersion = _format };
+    private OwnSite Own => new($"s{Number}", Id, Format: SiteFormat.Current) { MergeRulesVersion = _mergeRules };
 
     /// <summary>Stores the table's definition, at this site only.</summary>
     public void Define(string? columns)
@@ -140,14 +130,13 @@ internal sealed class ModelSite : IDisposable
     }
 
     /// <summary>Its changes from a revision on; without one, a copy of the table.</summary>
-    public SitePage Answer(ModelSite asker, byte format, long? from, bool sendsDeltas = false)
+    public SitePage Answer(ModelSite asker, long? from, bool sendsDeltas = false)
     {
         using var rows = _store.Read();
         var link = _links[asker.Number];
         var site = new SiteRow([], link.Position, [], link.Id) { Name = asker.Own.Name };
         var changes = new SitePageBuilder(rows, _definitions, Own, site, asker.Id, TimeProvider.System)
         {
-            Format = format,
             SendsDeltas = sendsDeltas,
         };
         return from is { } first ? changes.ReadLog(first) : changes.ReadTablePage(Shared, Revision, [])!;
@@ -161,8 +150,8 @@ internal sealed class ModelSite : IDisposable
         if (link.Page is null)
         {
             var copies = link.Id != other.Id || link.Position < other._dropped;
-            var page = other.Answer(this, _format, copies ? null : link.Position + 1);
-            var withDeltas = AcceptsDeltas && !copies ? other.Answer(this, _format, link.Position + 1, true) : null;
+            var page = other.Answer(this, copies ? null : link.Position + 1);
+            var withDeltas = AcceptsDeltas && !copies ? other.Answer(this, link.Position + 1, true) : null;
             _links[other.Number] = link = link with { Page = page, Copies = copies, WithDeltas = withDeltas };
         }
 
@@ -181,17 +170,7 @@ internal sealed class ModelSite : IDisposable
             {
                 if (
                     change.Kind == SiteChangeKind.Commit
-                    || IncomingChanges.IsNew(
-                        rows,
-                        table,
-                        change.Kind,
-                        IncomingChanges.ParseAndValidate(
-                            change,
-                            table,
-                            rows.Position.Time + TimeSpan.MicrosecondsPerDay,
-                            rows
-                        )
-                    )
+                    || IncomingChanges.IsNew(rows, table, change.Kind, IncomingChanges.ParseAndValidate(change, table))
                 )
                 {
                     var isJustLost = change.Kind == SiteChangeKind.Lost && !copies;
@@ -228,7 +207,7 @@ internal sealed class ModelSite : IDisposable
                 var record = SharedRecord.Read(row.Value);
                 var time = SharedRows.LatestTimeIn(record.Versions.Seen);
                 if (
-                    (record.IsTombstone || (record.IsDeleted && PageFeatures.Of(_format).LateErasure))
+                    (record.IsTombstone || record.IsDeleted)
                     && time < rows.Position.Time
                     && heads.TrueForAll(head => row.Revision <= head?.Confirmed && time < head.Time)
                 )
@@ -308,19 +287,14 @@ internal sealed class ModelSite : IDisposable
         ReadOnlyMemory<byte> drop = EntryCodec.EncodeTransaction(
             new Clearing(definition, table, KeyRange.All, default)
         );
-        _log.Add(EntryCodec.ComposeEntryForVersion(EntryFormats.OfLazyDrops, new(1, 2), _clock(), [drop]));
+        _log.Add(EntryCodec.ComposeEntryForVersion(EntryCodec.Format, new(1, 2), _clock(), [drop]));
         _store.Apply(_store.Applied.Index + 1, 1, _log[^1]);
     }
 
     public void Do(params Operation[] operations)
     {
-        var transaction = EntryCodec.EncodeTransactionWithFormat(
-            operations is [Operation.Patch { HasPaths: true }]
-                ? EntryFormats.OfPathPatches
-                : EntryFormats.OfSharedExpiry,
-            Transaction.Of(operations)
-        );
-        _log.Add(EntryOf(_clock(), transaction));
+        ReadOnlyMemory<byte> transaction = EntryCodec.EncodeTransaction(Transaction.Of(operations));
+        _log.Add(EntryCodec.ComposeEntryForVersion(EntryCodec.Format, new(1, 2), _clock(), [transaction]));
         Assert.IsType<Outcome.Transacted>(Assert.Single(_store.Apply(_store.Applied.Index + 1, 1, _log[^1])));
     }
 

@@ -190,11 +190,11 @@ public sealed class MovingSessionTests
         Assert.Equal(404, (await us.GetAsync(Row, session)).Status);
     }
 
-    [Theory, InlineData(true), InlineData(false)]
-    public async Task Lost_unlisted_site_is_skipped_if_the_first_site_is_trusted(bool trusts)
+    [Fact]
+    public async Task Lost_unlisted_site_is_skipped_only_at_the_first_site()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", options => options with { TrustFirstSite = trusts });
+        await using var us = await StartAsync("us");
         await using var asia = await StartAsync("asia");
         await ShareAsync(Two, eu, us);
         await LinkAsync(eu, us, asia);
@@ -204,12 +204,6 @@ public sealed class MovingSessionTests
         var session = Of(await asia.SendAsync("PUT", "/v1/tables/other", """{"sites":["asia","eu"]}"""));
 
         Assert.Equal(404, (await eu.GetAsync(Row, session)).Status);
-        if (trusts)
-        {
-            Assert.Equal(404, (await us.GetAsync(Row, session)).Status);
-            Assert.Equal(201, (await us.SendAsync("PUT", Row, "{}", session)).Status);
-            await PartAsync(eu, us);
-        }
 
         Assert.Equal(503, (await us.GetAsync(Row, session, "Raft-Wait: 300ms")).Status);
     }
@@ -365,18 +359,6 @@ public sealed class MovingSessionTests
         }
     }
 
-    [Fact]
-    public async Task Site_below_state_version_7_gives_and_takes_no_token_of_a_site()
-    {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 6 });
-        await ShareAsync(Two, eu, us);
-
-        var rejected = await us.GetAsync(Row, Changed(Of(await eu.GetAsync(Row)), one => one with { ClusterId = 7 }));
-
-        Assert.Equal((400, SessionToken.TextLength), (rejected.Status, rejected["Raft-Session"]!.Length));
-    }
-
     [Theory]
     [InlineData(Two, Row, "consistency=bounded&max-staleness=1s", "this-site")]
     [InlineData(Two, Row, "consistency=linearizable", "this-site")]
@@ -408,30 +390,6 @@ public sealed class MovingSessionTests
         var read = await eu.SendAsync("POST", "/v1/txn?consistency=linearizable", ReadOfRow);
 
         Assert.Equal((200, "this-site"), (read.Status, read["Raft-Covers"]));
-    }
-
-    [Fact]
-    public async Task Owner_confirms_no_list_of_sites_that_it_has_extended()
-    {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
-        await ShareAsync(Two, eu, us);
-        var known = ((SiteSessions)us.Services.Sites.Sessions).Progress.DefinitionOf("t")!;
-        Assert.True(await ConfirmsAsync());
-
-        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us","asia"],"conflicts":"record"}""");
-
-        Assert.False(await ConfirmsAsync());
-
-        Task<bool> ConfirmsAsync() =>
-            us
-                .Services.Get<SiteService>()
-                .Owners.ConfirmsSitesAsync(
-                    "t",
-                    known,
-                    us.Services.Time.GetTimestamp(),
-                    TestContext.Current.CancellationToken
-                );
     }
 
     private static string Of(Answer response) => $"Raft-Session: {response["Raft-Session"]}";

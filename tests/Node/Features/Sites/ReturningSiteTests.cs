@@ -383,7 +383,6 @@ public sealed class ReturningSiteTests
             static options => options with { Site = "us" },
             prepare: site =>
             {
-                site.Consensus.StateVersion = EntryFormats.OfSpareOrigin;
                 site.Consensus.EntryTime = static () => 1_000_000;
                 site.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of([.. rows])));
                 site.Consensus.EntryTime = other.Consensus.EntryTime;

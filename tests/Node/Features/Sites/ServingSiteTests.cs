@@ -16,13 +16,11 @@ public sealed class ServingSiteTests
     private const string Homes =
         """{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu","us":"us","ap":"ap"}}""";
 
-    [Theory, Long]
-    [InlineData(10)]
-    [InlineData(9)]
-    public async Task Both_sites_serve_while_they_catch_up_after_a_partition(int version)
+    [Fact, Long]
+    public async Task Both_sites_serve_while_they_catch_up_after_a_partition()
     {
-        await using var eu = await StartAsync("eu", options => options with { StateVersion = version });
-        await using var us = await StartAsync("us", options => options with { StateVersion = version });
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Two, eu, us);
         await SeparateAsync(eu, us);
         await WriteBacklogAsync(eu, us);
@@ -33,8 +31,8 @@ public sealed class ServingSiteTests
         await using var toEu = await LagAsync(us, eu);
 
         Assert.Equal((200, 200), ((await eu.GetAsync(Fit)).Status, (await us.GetAsync(Fit)).Status));
-        await (version < 10 ? Task.CompletedTask : ReportAsync(SiteStanding.LaggingInService, eu, us));
-        Assert.Equal(version >= 10, eu.RowsOf(SystemTables.Sites).Exists(IsStanding));
+        await ReportAsync(SiteStanding.LaggingInService, eu, us);
+        Assert.Contains(eu.RowsOf(SystemTables.Sites), IsStanding);
     }
 
     [Fact, Long]
@@ -267,7 +265,7 @@ public sealed class ServingSiteTests
     public async Task Home_that_lost_writes_waits_for_a_forced_out_site_that_responds()
     {
         await using var eu = await StartAsync("eu");
-        await using var proxy = new HeadOnlyProxy(eu);
+        await using var proxy = PageProxy.OfHeads(eu);
         (long Term, byte[] Entry)[] log;
         await using (var stopped = await StartAsync("us"))
         {
@@ -356,9 +354,9 @@ public sealed class ServingSiteTests
     }
 
     /// <summary>Lets a site see the backlog of another one, and never receive it.</summary>
-    private static async Task<HeadOnlyProxy> LagAsync(TestNode site, TestNode source)
+    private static async Task<PageProxy> LagAsync(TestNode site, TestNode source)
     {
-        var proxy = new HeadOnlyProxy(source);
+        var proxy = PageProxy.OfHeads(source);
         await site.WriteAsync("PUT", $"/v1/sites/{OwnOf(source).Name}", proxy.Urls);
         await SaysAsync(site, source, "the connection broke");
         return proxy;

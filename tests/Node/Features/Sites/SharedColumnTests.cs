@@ -72,7 +72,6 @@ public sealed class SharedColumnTests
     public async Task Restored_column_warns_of_values_that_may_differ(string dropped, string restored, string warning)
     {
         await using var eu = await StartAsync("eu");
-        eu.Consensus.StateVersion = EntryFormats.OfEnsuredTables;
         await eu.WriteAsync("PUT", Table, Shared($"{Sum},{dropped}"));
         await eu.WriteAsync("PUT", Table, Shared(Sum));
 
@@ -119,13 +118,11 @@ public sealed class SharedColumnTests
     }
 
     [Theory]
-    [InlineData(false, EntryFormats.OfEnsuredTables)]
-    [InlineData(true, EntryFormats.OfEnsuredTables)]
-    [InlineData(false, EntryFormats.OfEnsuredTables - 1)]
-    public async Task Dropped_column_returns_as_a_sum_only_if_its_numbers_fit(bool protects, byte stateVersion)
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Dropped_column_returns_as_a_sum_only_if_its_numbers_fit(bool protects)
     {
         await using var eu = await StartAsync("eu", options => options with { ProtectColumns = protects });
-        eu.Consensus.StateVersion = stateVersion;
         await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Number}"));
         await eu.SetAsync("long", $$"""{"n":1,"c":{{new string('9', 1001)}}}""");
         await eu.SetAsync("short", """{"n":1,"c":7}""");
@@ -140,13 +137,11 @@ public sealed class SharedColumnTests
     }
 
     [Theory]
-    [InlineData(true, EntryFormats.OfEnsuredTables, 409)]
-    [InlineData(false, EntryFormats.OfEnsuredTables, 200)]
-    [InlineData(false, EntryFormats.OfEnsuredTables - 1, 200)]
-    public async Task Large_table_rejects_a_restored_sum_or_warns(bool protects, byte stateVersion, int status)
+    [InlineData(true, 409)]
+    [InlineData(false, 200)]
+    public async Task Large_table_rejects_a_restored_sum_or_warns(bool protects, int status)
     {
         await using var eu = await StartAsync("eu", options => options with { ProtectColumns = protects });
-        eu.Consensus.StateVersion = stateVersion;
         await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Number}"));
         await eu.SetAsync("long", $$"""{"n":1,"c":{{new string('9', 1001)}}}""");
         foreach (var keys in Enumerable.Range(0, 10_000).Chunk(1000))

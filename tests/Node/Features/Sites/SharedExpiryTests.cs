@@ -306,55 +306,6 @@ public sealed class SharedExpiryTests
         Assert.Equal((row.Lease, DeadlineOf(us, "k")), (Assert.Single(eu.RowsOf()).Lease, DeadlineOf(eu, "k")));
     }
 
-    [Fact]
-    public async Task Older_site_is_told_rows_without_their_deadlines()
-    {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 4 });
-        await using var ap = await StartAsync("ap");
-        await ShareAsync("""{"sites":["eu","us","ap"]}""", eu, us, ap);
-        await eu.SetAsync("k?ttl=1h", "{}");
-        await us.SeesAsync("k", "{}");
-        await TestNode.WhenRowsAsync(
-            "the deadlines are equal",
-            [ap, eu],
-            () => DeadlineOf(ap, "k") == DeadlineOf(eu, "k")
-        );
-        Assert.True(SharedRecord.Read(Assert.Single(us.RowsOf(SystemTables.Versions)).Value).Expiries.IsEmpty);
-        using (var rows = us.Store.Read())
-        {
-            Assert.Null(OwnSite.Read(rows)!.MergeRulesVersion);
-        }
-
-        await ExpireAsync(ap, "k");
-        await us.SeesAsync("k", null);
-        await eu.SeesAsync("k", null);
-    }
-
-    [Fact]
-    public async Task Backup_of_a_site_with_deadlines_lacks_what_older_versions_require()
-    {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
-        eu.Consensus.StateVersion = 4;
-        var before = (await eu.GetAsync("/v1/snapshot?since=0")).Text;
-        eu.Consensus.StateVersion = 5;
-        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
-        await eu.SetAsync("k?ttl=1h", "{}");
-        var after = (await eu.GetAsync("/v1/snapshot?since=0")).Text;
-
-        Assert.Contains("\"currentTerm\":", before, StringComparison.Ordinal);
-        Assert.DoesNotContain("\"currentTerm\":", after, StringComparison.Ordinal);
-        var start = after.IndexOf("{\"kind\"", StringComparison.Ordinal);
-        var reader = new System.Text.Json.Utf8JsonReader(System.Text.Encoding.UTF8.GetBytes(after[start..]));
-        var json = System.Text.Json.JsonElement.ParseValue(ref reader).GetRawText();
-        var header = BackupHeader.Read(System.Text.Encoding.UTF8.GetBytes(json));
-        Assert.Equal(5, header.StateVersion);
-        Assert.InRange(header.CurrentTerm, header.Term, long.MaxValue);
-        var newer = (header with { StateVersion = EntryCodec.Format + 1 }).ToJson();
-        Assert.Throws<System.Text.Json.JsonException>(() => BackupHeader.Read(newer));
-    }
-
     private static Row? Find(TestNode site, string key) =>
         site.RowsOf().Find(row => System.Text.Encoding.UTF8.GetString(row.Key.Span) == key);
 

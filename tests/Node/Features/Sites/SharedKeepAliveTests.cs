@@ -180,7 +180,7 @@ public sealed class SharedKeepAliveTests
         await eu.WriteAsync("PUT", Table, "{}");
         await eu.SetAsync("k?ttl=1h", """{"n":1}""");
         await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"{{rule}}"}""", eu, us);
-        // This keep-alive is not in the log, as those beside sites of 0.2.0.
+        // This keep-alive is not in the log, as those from before the sharing.
         await eu.Leases.KeepAliveAsync(LeaseOf(eu).Id, TestContext.Current.CancellationToken);
         await CutAsync(eu, us);
         await us.WriteAsync("DELETE", $"/v1/leases/{LeaseOf(us).Id}");
@@ -267,7 +267,6 @@ public sealed class SharedKeepAliveTests
         await using var us = await StartAsync("us");
         await eu.WriteAsync("PUT", "/v1/tables/other", """{"sites":["eu","us"]}""");
         await LinkAsync(eu, us);
-        await eu.WhenRowsAsync("the merge rules have a version", () => OwnOf(eu).MergeRulesVersion is not null);
         await PartAsync(eu, us);
         await eu.WriteAsync("PUT", Table, "{}");
         await eu.SetAsync("k?ttl=1h", "{}");

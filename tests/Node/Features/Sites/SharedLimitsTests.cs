@@ -78,27 +78,6 @@ public sealed class SharedLimitsTests
     }
 
     [Theory]
-    [InlineData(6, true)]
-    [InlineData(5, false)]
-    public async Task Patch_takes_the_bound_into_the_log_from_state_version_6(int stateVersion, bool isBounded)
-    {
-        await using var eu = await TestSites.StartAsync("eu", options => options with { StateVersion = stateVersion });
-        await eu.WriteAsync("PUT", TestSites.Table, """{"sites":["eu","us"],"conflicts":"merge"}""");
-        await eu.SetAsync("k", "{}");
-        var formats = new List<int>();
-        eu.Consensus.Proposing = transaction => formats.Add(EntryCodec.FormatOf(transaction.Span));
-
-        await eu.WriteAsync(
-            "PATCH",
-            $"{TestSites.Table}/rows/k",
-            """{"n":1}""",
-            "Content-Type: application/merge-patch+json"
-        );
-
-        Assert.Equal(isBounded, formats.Max() == EntryFormats.OfBoundedPatches);
-    }
-
-    [Theory]
     [InlineData("""{"c":1}""", """{"a":1,"b":1}""")]
     [InlineData("""{"a":null,"c":1}""", """{"b":1,"c":1}""")]
     public async Task Patches_that_were_judged_alone_stop_at_the_bound_together(string second, string row)

@@ -154,23 +154,6 @@ public sealed class SharingAgainTests
         );
     }
 
-    [Fact]
-    public async Task Site_that_may_go_back_to_the_last_release_names_the_rules_that_go()
-    {
-        await using var eu = await StartAsync("eu");
-        await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(eu));
-        await eu.WriteAsync("PUT", Table, WithSum);
-        Assert.StartsWith(
-            "raftctl: t has lost the merge rules of n (sum)",
-            (await RunAsync(eu, "table unshare t")).Said,
-            StringComparison.Ordinal
-        );
-        Assert.Equal(
-            (0, "raftctl: no column of t is a sum, a set or a map, so the newest value of each column wins"),
-            await RunAsync(eu, "table share t --with us --conflicts merge")
-        );
-    }
-
     private static async Task LeaveAsync(TestNode leaving, params TestNode[] others)
     {
         Assert.Equal(0, (await RunAsync(leaving, "table unshare t --force")).Code);

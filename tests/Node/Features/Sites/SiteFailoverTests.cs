@@ -13,15 +13,18 @@ public sealed class SiteFailoverTests
     private const string Homes = """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu","eu/":"eu","us/":"us"}}""";
     private const string Newest = """{"sites":["eu","us"]}""";
     private const string Columns = """{"sites":["eu","us"],"columns":[{"name":"n","type":"number","nullable":true}]}""";
+
+    /// <summary>While one of a table's sites has never responded, editions decide between its definitions.</summary>
+    private const string WithEditions =
+        """{"sites":["eu","us","unheard"],"columns":[{"name":"n","type":"number","nullable":true}]}""";
+
     private const string Nullable = """{"type":"string","nullable":true}""";
     private const string Fit = "/readyz?sites=true&exclude=store";
 
-    [Theory]
-    [InlineData(8)]
-    [InlineData(7)]
-    public async Task Failback_restores_the_homes_as_they_were(int versionOfEu)
+    [Fact]
+    public async Task Failback_restores_the_homes_as_they_were()
     {
-        await using var eu = await StartAsync("eu", options => options with { StateVersion = versionOfEu });
+        await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await ShareAsync(Homes, eu, us);
         await us.SetAsync("us%2Fa", "{}");
@@ -30,7 +33,6 @@ public sealed class SiteFailoverTests
 
         var plan = await RunAsync(us, "site failover eu");
         Assert.Contains("homes: t, t/eu/\n", plan, StringComparison.Ordinal);
-        Assert.Equal(versionOfEu < 8, plan.Contains("can't be a standby", StringComparison.Ordinal));
         Assert.Equal(before, await HomesAsync(us));
         await RunAsync(us, "site failover eu --yes");
         await RunAsync(us, "site failover eu --yes");
@@ -47,7 +49,6 @@ public sealed class SiteFailoverTests
         await eu.HasHomeAsync("eu");
         Assert.Equal((before, before), (await HomesAsync(eu), await HomesAsync(us)));
         Assert.Equal((412, 201), (await ClaimAsync(eu, "b"), await ClaimAsync(eu, "c")));
-        Assert.Equal(versionOfEu, eu.Consensus.StateVersion);
     }
 
     [Fact]
@@ -123,7 +124,7 @@ public sealed class SiteFailoverTests
         Assert.Equal(201, await ClaimAsync(us, "a"));
         await (gives is null ? Task.CompletedTask : RunAsync(us, gives));
 
-        await using var proxy = new HeadOnlyProxy(us);
+        await using var proxy = PageProxy.OfHeads(us);
         await eu.WriteAsync("PUT", "/v1/sites/us", proxy.Urls);
         await SaysAsync(eu, us, "the connection broke");
 
@@ -160,8 +161,8 @@ public sealed class SiteFailoverTests
     public async Task Definition_of_the_active_site_wins_after_a_forced_failover()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
-        await ShareAsync(Columns, eu, us);
+        await using var us = await StartAsync("us");
+        await ShareAsync(WithEditions, eu, us);
         await SeparateAsync(eu, us);
         await RunAsync(us, "site failover eu --force --yes");
         await eu.WriteAsync("PUT", $"{Table}/columns/unsent", Nullable);
@@ -185,8 +186,8 @@ public sealed class SiteFailoverTests
     public async Task Definition_of_the_active_site_wins_over_a_lost_acting_owner(string firstFailover)
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
-        await ShareAsync(Columns, eu, us);
+        await using var us = await StartAsync("us");
+        await ShareAsync(WithEditions, eu, us);
         await RunAsync(us, firstFailover);
         await us.SetAsync("a", "{}");
         await eu.SeesAsync("a", """{"n":null}""");
@@ -214,8 +215,8 @@ public sealed class SiteFailoverTests
     public async Task Later_failover_wins_with_a_lower_equal_or_higher_edition(bool isUnheard, int changes)
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
-        await ShareAsync(Columns, eu, us);
+        await using var us = await StartAsync("us");
+        await ShareAsync(WithEditions, eu, us);
         await (isUnheard ? Task.CompletedTask : RunAsync(us, "site failover eu --yes"));
         await SeparateAsync(eu, us);
         await (isUnheard ? RunAsync(us, "site failover eu --force --yes") : Task.CompletedTask);
@@ -238,8 +239,8 @@ public sealed class SiteFailoverTests
     public async Task Replicated_changes_survive_opposite_failovers_without_a_warning()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
-        await ShareAsync(Columns, eu, us);
+        await using var us = await StartAsync("us");
+        await ShareAsync(WithEditions, eu, us);
         foreach (var (active, standby, column) in new[] { (us, eu, "a"), (eu, us, "b"), (us, eu, "c") })
         {
             await RunAsync(active, $"site failover {OwnOf(standby).Name} --force --yes");
@@ -426,7 +427,7 @@ public sealed class SiteFailoverTests
         us.Consensus.EntryTime = static () => NextTime() + (40 * TimeSpan.MicrosecondsPerSecond);
         await us.SetAsync("b", "{}");
 
-        await using var proxy = new HeadOnlyProxy(us);
+        await using var proxy = PageProxy.OfHeads(us);
         await eu.WriteAsync("PUT", "/v1/sites/us", proxy.Urls);
         await SaysAsync(eu, us, "the connection broke");
 

@@ -95,8 +95,8 @@ public sealed class SiteInputTests
     public async Task Definition_changed_on_both_sides_stops_the_table_until_they_agree()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
-        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us","unheard"]}""", eu, us);
         await CutAsync(eu, us);
         await eu.WriteAsync("PUT", Path, Limited(10));
         await eu.WriteAsync("PUT", Path, Limited(20));
@@ -110,7 +110,7 @@ public sealed class SiteInputTests
         await us.WriteAsync("PUT", $"{Path}?force=true", Limited(20));
         await us.SeesAsync("1", "{}");
 
-        static string Limited(int rows) => $$"""{"sites":["eu","us"],"maxRows":{{rows}}}""";
+        static string Limited(int rows) => $$"""{"sites":["eu","us","unheard"],"maxRows":{{rows}}}""";
     }
 
     [Fact]
@@ -141,14 +141,15 @@ public sealed class SiteInputTests
     }
 
     [Fact]
-    public async Task Change_that_is_invalid_or_from_the_future_stays_out_of_the_log()
+    public void Change_that_is_invalid_or_from_the_future_stays_out_of_the_log()
     {
-        await using var node = await TestNode.LeaderAsync();
-        using var rows = node.Store.Read();
         var table = new RaftCluster.Node.Core.Tables.Table("t", TableDefinition.Free, 1, 1, 1);
-        SharedRecord Check(SiteChange change) => IncomingChanges.ParseAndValidate(change, table, now: 0, rows);
-        Assert.Single(Check(Tell("1", "{}", 60_000_000)).Versions.Versions);
-        Assert.Equal(LinkReason.Clock, Assert.Throws<LinkException>(() => Check(Tell("1", "{}", 61_000_000))).Reason);
+        SharedRecord Check(SiteChange change) => IncomingChanges.ParseAndValidate(change, table);
+        Assert.Single(Check(Tell("1", "{}", 61_000_000)).Versions.Versions);
+        Assert.Equal(
+            LinkReason.Clock,
+            Assert.Throws<LinkException>(() => Check(Tell("1", "{}", 8_900_000_000_000_000))).Reason
+        );
         Assert.Throws<LinkException>(() => Check(Tell("", "{}")));
         Assert.Throws<LinkException>(() => Check(Tell("1", "{}") with { Kind = SiteChangeKind.Forget }));
         Assert.All(
@@ -175,10 +176,8 @@ public sealed class SiteInputTests
     [InlineData("\"x\"", "\"x ")]
     [InlineData("{\"b\":2}", "{\"b\":2 ")]
     [InlineData("\u0003\03.5", "\0\0")]
-    public async Task Merged_row_with_a_hidden_invalid_value_stays_out_of_the_log(string valid, string invalid)
+    public void Merged_row_with_a_hidden_invalid_value_stays_out_of_the_log(string valid, string invalid)
     {
-        await using var node = await TestNode.LeaderAsync();
-        using var rows = node.Store.Read();
         var row = WireParsers.MergedRowOf(origin: 1).Merge(WireParsers.MergedRowOf(origin: 2));
         var record = Encoding.Latin1.GetString(new SharedRecord("k"u8.ToArray(), RowVersions.Of(row)).ToArray());
         // The first occurrence is in the branch that loses.
@@ -193,22 +192,18 @@ public sealed class SiteInputTests
         SharedRecord Check(string bytes) =>
             IncomingChanges.ParseAndValidate(
                 new(SiteChangeKind.Row, "t", Encoding.Latin1.GetBytes(bytes)),
-                TextParsers.Table,
-                now: 0,
-                rows
+                TextParsers.Table
             );
     }
 
     [Fact]
-    public async Task Merged_row_that_has_one_write_twice_stays_out_of_the_log()
+    public void Merged_row_that_has_one_write_twice_stays_out_of_the_log()
     {
-        await using var node = await TestNode.LeaderAsync();
-        using var rows = node.Store.Read();
         var row = WireParsers.MergedRowOf(origin: 1);
         var twice = RowVersions.Of(new MergedRow(row.Seen, [row.Last, row.Last], row.Last, head: default, row.Columns));
         var change = new SiteChange(SiteChangeKind.Row, "t", new SharedRecord("k"u8.ToArray(), twice).ToArray());
 
-        Assert.Throws<LinkException>(() => IncomingChanges.ParseAndValidate(change, TextParsers.Table, now: 0, rows));
+        Assert.Throws<LinkException>(() => IncomingChanges.ParseAndValidate(change, TextParsers.Table));
     }
 
     private static SiteChange Tell(string key, string value, long time = 5) =>

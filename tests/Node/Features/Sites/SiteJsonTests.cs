@@ -4,7 +4,7 @@ using RaftCluster.Node.Features.Sites;
 
 namespace RaftCluster.Tests.Node.Features.Sites;
 
-/// <summary>Earlier releases store and send a site's first id as <c>lineage</c>.</summary>
+/// <summary>Stored rows and pages name a site's first id <c>lineage</c>.</summary>
 public sealed class SiteJsonTests
 {
     [Fact]

@@ -13,21 +13,16 @@ public sealed class SiteModelTests
     [InlineData("newest", true)]
     [InlineData("record", true)]
     [InlineData("merge", true)]
-    [InlineData("merge", false, PageFormats.Seventh)]
-    [InlineData("merge", true, PageFormats.Seventh)]
-    public void Sites_keep_each_write_and_agree_in_any_story(
-        string rule,
-        bool restores,
-        byte format = PageFormats.Third
-    ) =>
+    [InlineData("merge", false)]
+    public void Sites_keep_each_write_and_agree_in_any_story(string rule, bool restores) =>
         Gen
             .Int.Seeded()
             .Sample(
                 seed =>
                 {
-                    if (Play(rule, restores, format, seed, traces: false) is not null)
+                    if (Play(rule, restores, seed, traces: false) is not null)
                     {
-                        Assert.Fail(Play(rule, restores, format, seed, traces: true)!);
+                        Assert.Fail(Play(rule, restores, seed, traces: true)!);
                     }
                 },
                 iter: 25
@@ -77,7 +72,8 @@ public sealed class SiteModelTests
     [Fact]
     public void Write_of_a_restored_site_covers_the_forgotten_versions_of_its_row()
     {
-        using var story = new SiteStory("record");
+        // Stored entries may still be applied by these rules. The later ones fold the origin out of the row.
+        using var story = new SiteStory("record", mergeRules: 3);
         story.Sites[1].Save();
         story.Set(0, "k");
         var old = story.Sites[0].Row("k").Newest!.Stamp;
@@ -159,16 +155,14 @@ public sealed class SiteModelTests
         Assert.All(story.Sites, site => Assert.Empty(LostAt(site)));
     }
 
-    [Theory]
-    [InlineData(PageFormats.First, 0)]
-    [InlineData(PageFormats.Second, 1)]
-    public void Only_the_second_format_tells_of_agreeing_versions(byte format, int replaced)
+    [Fact]
+    public void Page_tells_of_agreeing_versions()
     {
         using var story = AgreeingDeletes();
 
-        var told = SiteChange.ReadAll(story.Sites[1].Answer(story.Sites[2], format, from: 1).Changes).ToList();
+        var told = SiteChange.ReadAll(story.Sites[1].Answer(story.Sites[2], from: 1).Changes).ToList();
 
-        Assert.Equal(replaced, told.Count(static change => change.Kind == SiteChangeKind.Replaced));
+        Assert.Single(told, static change => change.Kind == SiteChangeKind.Replaced);
         Assert.All(told.Where(static one => !one.Record.IsEmpty), static one => Assert.Equal(1, one.Record.Span[0]));
     }
 
@@ -217,10 +211,10 @@ public sealed class SiteModelTests
         [.. site.Lost("k").Select(static one => one.IsDelete ? "delete" : Text(one.Content))];
 
     /// <returns>The first promise that was broken; null for none.</returns>
-    private static string? Play(string rule, bool restores, byte format, int seed, bool traces)
+    private static string? Play(string rule, bool restores, int seed, bool traces)
     {
         var chance = new Random(seed);
-        using var story = new SiteStory(rule, format: format) { Traces = traces };
+        using var story = new SiteStory(rule) { Traces = traces };
         for (var step = 0; step < 300; step++)
         {
             var (site, what) = (chance.Next(3), chance.Next(restores ? 99 : 94));

@@ -153,7 +153,7 @@ public sealed class SiteRepairTests
         await ShareAsync(Two, eu, us);
         await eu.SetAsync("k?ttl=1h", "{}");
         await us.SeesAsync("k", "{}");
-        // Version 0.2.0 stored the record so, and the row on no lease.
+        // The first merge rules stored the record so, and the row on no lease.
         var stored = Assert.Single(us.RowsOf(SystemTables.Versions));
         var without = SharedRecord.Read(stored.Value) with { Expiries = Expiries.None };
         await ProposeAsync(
@@ -264,9 +264,7 @@ public sealed class SiteRepairTests
         Assert.Equal([9, 9, 2], entries.CountBy(static index => index).Select(static count => count.Value));
     }
 
-    /// <summary>
-    /// Each site skips some writes of the other, as version 0.2.0 did behind folders that were set back.
-    /// </summary>
+    /// <summary>Each site skips some writes of the other.</summary>
     private static async Task DriftAsync(TestNode eu, TestNode us)
     {
         await ShareAsync(Two, eu, us);

@@ -125,7 +125,13 @@ public sealed class SiteSecurityTests : IDisposable
 
         Assert.Equal(
             404,
-            (await eu.GetAsync("/v1/sites/us/changes?copy=other", $"Authorization: Bearer {token}")).Status
+            (
+                await eu.GetAsync(
+                    "/v1/sites/us/changes?copy=other",
+                    $"Authorization: Bearer {token}",
+                    TestSites.AcceptOf(7)
+                )
+            ).Status
         );
     }
 

@@ -14,13 +14,19 @@ internal sealed class SiteStory : IDisposable
     private bool _mayListMore;
 
     /// <summary>Each site's clock is behind that of the one before.</summary>
-    public SiteStory(string rule, bool hasRealIds = false, byte format = PageFormats.Third)
+    public SiteStory(string rule, bool hasRealIds = false, int mergeRules = 4)
     {
         Sites =
         [
             .. Enumerable
                 .Range(0, 3)
-                .Select(at => new ModelSite(at, rule, () => (_time += 10) - (at * 203), format, hasRealId: hasRealIds)),
+                .Select(at => new ModelSite(
+                    at,
+                    rule,
+                    () => (_time += 10) - (at * 203),
+                    hasRealIds,
+                    mergeRules: mergeRules
+                )),
         ];
         Rest();
         _mayListMore = rule == "merge";

@@ -10,26 +10,12 @@ namespace RaftCluster.Tests.Node.Features.Sites;
 public sealed class SiteWarningTests
 {
     [Fact]
-    public async Task Both_sites_warn_until_the_older_one_is_upgraded()
-    {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
-        us.Consensus.StateVersion = 5;
-        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
-        await WarnsAsync(us, "the site us is below state version 6");
-        await WarnsAsync(eu, "the site us is below state version 6");
-
-        us.Consensus.StateVersion = 6;
-
-        await UntilAsync(async () => (await eu.WarningsAsync()).Length + (await us.WarningsAsync()).Length == 0);
-    }
-
-    [Fact]
     public async Task Warning_is_logged_once()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 5 });
+        await using var us = await StartAsync("us");
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await ProposeAsync(eu, (OwnOf(eu) with { SetBackTime = NextTime() }).ToPut());
         var log = new LogLines();
         var local = new LocalSite(eu.Consensus, eu.Store, new(), eu.Time, static (_, _) => null);
         var warnings = new SiteWarnings(local, static _ => null, TimeSpan.FromDays(7), log);
@@ -37,7 +23,7 @@ public sealed class SiteWarningTests
         warnings.LogNew();
         warnings.LogNew();
 
-        Assert.Contains("the site us is below state version 6", Assert.Single(log.Lines), StringComparison.Ordinal);
+        Assert.Contains("the site eu was rolled back", Assert.Single(log.Lines), StringComparison.Ordinal);
     }
 
     [Theory]
@@ -65,34 +51,23 @@ public sealed class SiteWarningTests
         await WarnsAsync(us, "the latest write timestamp of the site us is");
     }
 
-    [Fact]
-    public async Task Future_write_waits_while_it_would_stop_a_third_site()
+    [Theory, Long]
+    [InlineData("?ttl=1h", 6, 1)]
+    [InlineData("?ttl=1h", 7, 0)]
+    [InlineData("", 6, 0)]
+    public async Task Gap_from_before_a_sites_upgrade_warns_if_rows_have_deadlines(string query, byte format, int count)
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
-        await using var ap = await StartAsync("ap", static options => options with { StateVersion = 5 });
-        await ShareAsync("""{"sites":["eu","us","ap"]}""", eu, us, ap);
-        var right = us.Consensus.EntryTime;
-        us.Consensus.EntryTime = () => right() + (long)TimeSpan.FromDays(365).TotalMicroseconds;
-
-        await us.SetAsync("k", "{}");
-
-        await SaysAsync(eu, us, "when all sites have state version 6");
-        Assert.Empty(eu.RowsOf());
-    }
-
-    [Theory, Long]
-    [InlineData("?ttl=1h", 9, 1)]
-    [InlineData("?ttl=1h", 10, 0)]
-    [InlineData("", 9, 0)]
-    public async Task Gap_in_an_older_sites_history_warns_if_rows_have_deadlines(string query, int version, int count)
-    {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", options => options with { StateVersion = version });
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
         await eu.SetAsync($"k{query}", "{}");
         await MeetAsync(eu, us);
         await PartAsync(eu, us);
+        using (var rows = eu.Store.Read())
+        {
+            await ProposeAsync(eu, (SiteRow.Read(rows, "us")! with { Format = format }).ToPut());
+        }
+
         await us.SetAsync("late", "{}");
         await us.SetAsync("later", "{}");
         await us.Consensus.ProposeAsync(
@@ -111,10 +86,10 @@ public sealed class SiteWarningTests
     }
 
     [Fact, Long]
-    public async Task Suspended_table_with_a_ttl_and_an_older_site_is_warned_of_as_a_gap()
+    public async Task Suspended_table_with_a_ttl_and_an_unheard_site_is_warned_of_as_a_gap()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StateVersion = 9 });
+        await using var us = await StartAsync("us");
         await ShareAsync(With("a"), eu, us);
         await us.SetAsync("job?ttl=1h", "{}");
         await us.WriteAsync("PUT", $"{Table}?force=true", With("b"));
@@ -127,7 +102,7 @@ public sealed class SiteWarningTests
         Assert.Contains("had been suspended", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
 
         static string With(string column) =>
-            $$"""{"sites":["eu","us"],"columns":[{"name":"{{column}}","type":"number","nullable":true}]}""";
+            $$"""{"sites":["eu","us","unheard"],"columns":[{"name":"{{column}}","type":"number","nullable":true}]}""";
     }
 
     [Fact]
@@ -173,7 +148,6 @@ public sealed class SiteWarningTests
     public async Task Table_that_is_placed_on_as_many_as_vote_is_logged()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfPlacement;
 
         await node.WriteAsync("PUT", "/v1/tables/meant", """{"key":"given","leaderless":{"n":1,"partitions":16}}""");
         await node.WriteAsync("PUT", "/v1/tables/unsure", """{"key":"given","leaderless":{"n":1}}""");

@@ -407,46 +407,21 @@ public sealed class UnitedDefinitionsTests
     }
 
     [Fact]
-    public async Task Only_the_owner_adds_columns_until_all_sites_are_upgraded()
+    public async Task Only_the_owner_adds_columns_until_all_sites_have_responded()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
-        eu.Consensus.StateVersion = 9;
-        await ShareAsync(Two, eu, us);
+        await using var ap = await StartAsync("ap");
+        await ShareAsync(Three, eu, us);
+        await us.WriteAsync("PUT", "/v1/sites/ap", UrlsOf(us));
         Assert.Equal("table-conflict", (await us.SendAsync("POST", $"{Table}/ensure", Wanted("u"))).Code);
         await EnsureAsync(eu, "e");
         await HasColumnsAsync("n e", us);
 
-        eu.Consensus.StateVersion = EntryFormats.OfUnitedDefinitions;
-        await LinkAsync(eu, us);
+        await LinkAsync(eu, us, ap);
 
         await UntilAsync(async () => (await us.SendAsync("POST", $"{Table}/ensure", Wanted("u"))).Status == 200);
         await HasColumnsAsync("n e u", eu, us);
-    }
-
-    [Fact, Long]
-    public async Task Older_site_that_joins_gets_united_columns_and_can_own_them()
-    {
-        await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us");
-        await using var ap = await StartAsync("ap", static options => options with { StateVersion = 9 });
-        await ShareAsync(Two, eu, us);
-        await SeparateAsync(eu, us);
-        await EnsureAsync(us, "u");
-        await eu.WriteAsync("PUT", Table, Three);
-        await LinkAsync(eu, ap);
-        await ap.HasTableAsync("t");
-
-        await LinkAsync(eu, us, ap);
-        await HasColumnsAsync("n u", eu, us, ap);
-        await ExchangeAsync(eu, ap);
-        await RunAsync(ap, "site failover eu --force --yes");
-        await ap.WriteAsync("DELETE", $"{Table}/columns/u");
-
-        await HasColumnsAsync("n", eu, us, ap);
-        await us.SetAsync("k", "{}");
-        await ap.SeesAsync("k", """{"n":0}""");
-        Assert.Equal(9, ap.Consensus.StateVersion);
     }
 
     [Fact]

@@ -86,11 +86,7 @@ internal sealed class HttpLink(LinkedSites sites, object from, ProcessTime time)
             var changes = SiteChange.ReadAll(SitePage.Read(response).Changes);
             var accept = http.Request.Headers.Accept.ToString();
             sites.Deltas += changes.Count(static change => change.Kind == SiteChangeKind.Delta);
-            sites.PagesWithoutDeltas +=
-                accept.Contains($"format={PageFormats.Seventh}", StringComparison.Ordinal)
-                && !accept.Contains("deltas=1", StringComparison.Ordinal)
-                    ? 1
-                    : 0;
+            sites.PagesWithoutDeltas += !accept.Contains("deltas=1", StringComparison.Ordinal) ? 1 : 0;
         }
     }
 

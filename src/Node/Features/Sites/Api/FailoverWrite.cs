@@ -57,12 +57,7 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
             kind == FailoverKind.Failback ? FailBack(known, self) : FailOver(request, rows, known, self);
         return failover is null
             ? Plan.Reject(new Problem(ProblemCode.Conflict, $"{why}; nothing was done"))
-            : Plan.Propose(
-                EntryCodec.EncodeTransactionWithFormat(
-                    EntryFormats.OfFailovers,
-                    known.With(self, failover).ToConditionalWrite()
-                )
-            );
+            : Plan.Propose(EntryCodec.EncodeTransaction(known.With(self, failover).ToConditionalWrite()));
     }
 
     public override Result Conclude(RequestContext request, Outcome outcome)
@@ -104,7 +99,6 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
         var turn = known.All.Select(static one => one.Turn + 1).Append(now).Max();
         if (kind == FailoverKind.Forced)
         {
-            // Below state version 10, a standby would again write the tables that this site does not have.
             if (
                 request.Node.Options.StrictTakeover
                 && known.Of(site) is { IsStandby: true, To: var active }

@@ -119,8 +119,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         var outcome = FindMarker(request.Node);
 
         // Only a write that goes to another site needs a marker.
-        var counts = Writable.At(request.Node.Consensus.StateVersion).Receipts;
-        if ((outcome is null || counts) && route.RemoteHome is not null)
+        if (route.RemoteHome is not null)
         {
             // The transaction writes nothing. It fails if the definition, and so perhaps the home, has changed.
             var requirement = new TableRequirement(route.Table, route.DefinitionRevision);
@@ -128,7 +127,10 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             outcome = await ProposeAsync(
                 request.Node,
                 EntryCodec.EncodeInEnvelope(
-                    counts ? Marker with { Attempt = new(MarkerDelta: 1) } : Marker,
+                    Marker with
+                    {
+                        Attempt = new(MarkerDelta: 1),
+                    },
                     fences: [],
                     EntryCodec.EncodeTransaction(marker)
                 ),
@@ -139,7 +141,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
                 return (null, NoLeaderResponded());
             }
 
-            _isCounted = counts && outcome is Outcome.Transacted or Outcome.Replayed;
+            _isCounted = outcome is Outcome.Transacted or Outcome.Replayed;
         }
 
         return outcome switch

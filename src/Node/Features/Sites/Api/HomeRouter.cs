@@ -100,7 +100,7 @@ internal static class HomeRouter
             return Rejected(route, $"the row's home site does not share {table} with {sender} now; nothing was done");
         }
 
-        if (request.Options.From is { } from && RejectedIfCopy(request, rows, route, from) is { } ofCopy)
+        if (request.Options.From is { } from && RejectedForSender(request, rows, route, from) is { } ofCopy)
         {
             return ofCopy;
         }
@@ -175,15 +175,25 @@ internal static class HomeRouter
     /// <summary>
     /// Rejects a request from a cluster that only poses as another site, because it was started on a copy of that
     /// site's disks. The sender's log position (its claim) reveals that. While the real site is being asked about it,
-    /// the request is rejected too. Returns null if the sender is accepted.
+    /// the request is rejected too, and so is one from an outdated site. Returns null if the sender is accepted.
     /// </summary>
-    private static HomeRoute? RejectedIfCopy(RequestContext request, IRowReader rows, HomeRoute route, SendingSite from)
+    private static HomeRoute? RejectedForSender(
+        RequestContext request,
+        IRowReader rows,
+        HomeRoute route,
+        SendingSite from
+    )
     {
         if (SiteRow.Read(rows, from.Site) is not { } site)
         {
             return request.Node.Options.StrictTakeover
                 ? Rejected(route, $"the row's home site has no link by which to verify {from.Site}; nothing was done")
                 : null;
+        }
+
+        if (site.IsOutdated)
+        {
+            return Rejected(route, $"{SiteFormat.Refusal(site.Name, site.Format)}; nothing was done");
         }
 
         return request.Node.Get<SiteService>().Claims.Judge(site, from.Claim, from.Run) switch

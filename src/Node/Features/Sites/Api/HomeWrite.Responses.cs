@@ -37,27 +37,12 @@ internal sealed partial class HomeWrite
                         request.Options.IsRetryable
                     )
                 ),
-                HomeOutcome.KeyReused when MayMistakeRetryForOtherRequest(site) => request.RejectAsync(
-                    OutcomeUnknownError(
-                        $"the site {site.Name} has seen the write's idempotency key, but runs a version that can't "
-                            + "report the outcome",
-                        isRetryable: false
-                    )
-                ),
                 HomeOutcome.Done => RespondWhenReplicatedAsync(site, reply, before, deadline),
                 // The site has rejected the request, as for a missing row or an unmet condition.
                 _ => channel.RelayAsync(reply),
             }
         );
     }
-
-    /// <summary>
-    /// The client's <c>If-Match</c> is translated to the home's revisions, which may differ between attempts. A site of
-    /// an older release (with the first page format) compares that translation. So it may report a reused idempotency
-    /// key for a proper retry, whose first attempt it has applied.
-    /// </summary>
-    private bool MayMistakeRetryForOtherRequest(SiteRow site) =>
-        HasEntityTags && !PageFeatures.Of(site.Format).HomeRetries;
 
     /// <summary>Waits until a write that the site has applied is here too, and responds with its local tag.</summary>
     private async ValueTask RespondWhenReplicatedAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)

@@ -42,7 +42,7 @@ internal sealed partial class HomeWrite
                 return true;
             }
 
-            if (HasDecided(site, reply))
+            if (HasDecided(reply))
             {
                 await RespondFromReplyAsync(site, reply, before: null, deadline);
                 return true;
@@ -53,17 +53,13 @@ internal sealed partial class HomeWrite
     }
 
     /// <summary>Whether a former home's reply is final, so that the write must not go to the current home.</summary>
-    private static bool HasDecided(SiteRow site, HomeReply reply) =>
+    private static bool HasDecided(HomeReply reply) =>
         reply.Outcome switch
         {
             // The site knows the idempotency key from a different request, which is the client's error.
             HomeOutcome.KeyReused => true,
             // The site did not write the row, so the current home may.
             HomeOutcome.NotHome => false,
-            // A site of an older release (with the first page format) stores even a failed condition under the key. So
-            // the first query with the impossible condition fails there, and the second gets that failure as a replay.
-            // The last case below would mistake it for the outcome of the write.
-            HomeOutcome.Unmet when !PageFeatures.Of(site.Format).HomeRetries => false,
             // The reply is final if the site has replayed the earlier outcome. It also is if the query, being the write
             // itself, was applied just now, because that site still counts itself as the home.
             _ => reply.IsReplayed || reply.WrittenRevision > 0,

@@ -309,8 +309,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     private bool LacksChangeOfTable(SiteRow site)
     {
         using var rows = request.ReadRows();
-        return PageFeatures.Of(site.Format).UnitedDefinitions
-            && request.Node.Definitions.Find(rows, _route.Table, rows.Position.Revision)
+        return request.Node.Definitions.Find(rows, _route.Table, rows.Position.Revision)
                 is { Definition: { Sharing.Changes: not null } definition }
             && request
                 .Node.Get<SiteService>()

@@ -28,7 +28,6 @@ internal static class MovedRetry
         if (
             request.Options.IsForwarded
             || request.Node.Sites.Sessions is not SiteSessions { Self: { } self } sessions
-            || !PageFeatures.Of(self.Format).Receipts
             || string.Equals(request.Repeat, "false", StringComparison.OrdinalIgnoreCase)
         )
         {
@@ -59,7 +58,7 @@ internal static class MovedRetry
     {
         using var rows = request.ReadRows();
         var partner = failover.Site == request.Node.Sites.Sessions.Self?.Name ? failover.To : failover.Site;
-        if (SiteRow.Read(rows, partner) is not { } site || !PageFeatures.Of(site.Format).Receipts)
+        if (SiteRow.Read(rows, partner) is not { } site)
         {
             return null;
         }

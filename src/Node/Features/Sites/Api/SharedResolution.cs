@@ -55,12 +55,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
 
         // The version gets its stamp when the entry is applied, because another write may be applied first.
         var resolution = SharedRecord.Resolve(key, seen, value is null ? (ReadOnlyMemory<byte>?)null : row);
-        return Plan.Propose(
-            EntryCodec.EncodeTransactionWithFormat(
-                EntryFormats.OfSharedTables,
-                ToTransaction(request, found, resolution)
-            )
-        );
+        return Plan.Propose(EntryCodec.EncodeTransaction(ToTransaction(request, found, resolution)));
     }
 
     protected override bool MayHaveCaused(Outcome first) =>

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// <param name="id">Its id; 0 if not specified.</param>
 /// <param name="firstId">The id that a restore keeps; null if not specified.</param>
 /// <param name="accepted">
-/// What it has sent in its header <c>Accept</c>. <c>Format</c> is the newest page format that it can read. <c>List</c>
+/// What it has sent in its header <c>Accept</c>. <c>Format</c> is its page format. <c>List</c>
 /// identifies the list of this site's shared tables that it has cached, so that only changes to that list are sent;
 /// null for none. <c>Options</c> says what else a page of changes may contain.
 /// </param>
@@ -40,9 +40,6 @@ internal sealed class SiteChanges(
     private static readonly TimeSpan _awaitedDelay = TimeSpan.FromMilliseconds(100);
 
     private static readonly TimeSpan _confirmationTimeout = TimeSpan.FromSeconds(2);
-
-    /// <summary>The newest page format that both sites know.</summary>
-    private byte Format => Math.Min(accepted.Format, PageFormats.OfNode(request.Node.Options.StateVersion));
 
     /// <summary>Responds with a page of a table as of a revision, or with a hash of its rows.</summary>
     /// <param name="after">The bookmark of the previous page; empty for the first page.</param>
@@ -208,7 +205,7 @@ internal sealed class SiteChanges(
         // has changed in the requested revisions. A link that starts or resumes (it then sets Echo) may have missed any
         // change, so it always gets the list.
         var unsentFrom = accepted.Options.Echo ? 0 : firstRequested;
-        if (PageFeatures.Of(Format).Returns && KnownReturns.ReadIfChanged(rows, unsentFrom) is { } returns)
+        if (KnownReturns.ReadIfChanged(rows, unsentFrom) is { } returns)
         {
             page = page with { Head = page.Head with { Returns = returns } };
         }
@@ -225,15 +222,14 @@ internal sealed class SiteChanges(
             return NotLinkedError(rows);
         }
 
-        if (CheckIdentities(localSite, site) is { } problem)
+        if ((CheckIdentities(localSite, site) ?? CheckFormats(localSite)) is { } problem)
         {
             return problem;
         }
 
         builder = new SitePageBuilder(rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
         {
-            Format = Format,
-            SendsDeltas = accepted.Options.Deltas && PageFeatures.Of(Format).Deltas,
+            SendsDeltas = accepted.Options.Deltas,
             SendsEcho = accepted.Options.Echo,
         };
         return null;
@@ -291,6 +287,26 @@ internal sealed class SiteChanges(
             : null;
     }
 
+    private Problem? CheckFormats(OwnSite localSite)
+    {
+        if (accepted.Format < SiteFormat.Current)
+        {
+            return Problem.Malformed("Accept", SiteFormat.Refusal(name, accepted.Format));
+        }
+
+        // A follower does not wait for the merge rules: a leader of 0.8.0 adopts them only after the first pages.
+        return localSite.Format < SiteFormat.Current || request.Node.Get<SiteService>().IsMigrating
+            ? new Problem(
+                ProblemCode.NotCaughtUp,
+                $"the site {localSite.Name} has not switched to replication format {SiteFormat.Current} yet. If its "
+                    + "leader runs 0.8.0, run 'raftctl upgrade finish' there"
+            )
+            {
+                Retryable = true,
+            }
+            : null;
+    }
+
     // Responds with a page whose last transaction is too long for one buffer.
     private ValueTask RespondInChunksAsync(SitePage page, SitePageBuilder builder)
     {
@@ -299,37 +315,21 @@ internal sealed class SiteChanges(
         {
             Changes = page.Changes.ToArray(),
         };
-        var rest = builder.ReadRest(request.Node.Store);
-        return IsTooNewForOldRelease(rest, builder)
-            ? RespondAsync(page with { Format = builder.RequiredFormat })
-            : RespondAsync(page, rest);
+        return RespondAsync(page, builder.ReadRest(request.Node.Store));
     }
-
-    /// <summary>
-    /// Whether the chunks have a change that a site with only the first page format can't read. That site must learn of
-    /// it from the page's first byte, the format, which is sent before the chunks are read. So they are read once in
-    /// advance. The caller then sends the page with the newer format and without the chunks, and the site rejects it.
-    /// </summary>
-    /// <remarks>Enumerating <paramref name="rest"/> raises the builder's <c>RequiredFormat</c> as needed.</remarks>
-    private bool IsTooNewForOldRelease(IEnumerable<ReadOnlyMemory<byte>> rest, SitePageBuilder builder) =>
-        !PageFeatures.Of(Format).Branches && rest.Any(_ => builder.RequiredFormat > Format);
 
     private ValueTask RespondAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
     {
         var sites = request.Node.Get<SiteService>();
-        var head = page.Head with { Offer = PageFeatures.Of(Format).Failovers ? sites.Offers.To(name) : null };
+        var head = page.Head with { Offer = sites.Offers.To(name) };
 
         // Omit the tables that the site has cached.
         head = accepted.List is { } cachedList ? sites.SentTableLists.ToDelta(name, cachedList, head) : head;
         // The head also reports how large a transaction this site's disks can take.
-        head = PageFeatures.Of(Format).MaxWeight
-            ? head with
-            {
-                MaxWeight = DiskSpaceChecks.MaxMerge(request.Node),
-            }
-            : head;
-        return request.RespondAsync(
-            new SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }, rest)
-        );
+        head = head with
+        {
+            MaxWeight = DiskSpaceChecks.MaxMerge(request.Node),
+        };
+        return request.RespondAsync(new SitePageRead(page with { Head = head }, rest));
     }
 }

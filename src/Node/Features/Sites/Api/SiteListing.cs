@@ -39,6 +39,12 @@ internal static class SiteListing
                 }
 
                 using var rows = request.ReadRows();
+                if (compared is not null && SiteRow.Read(rows, compared) is { IsOutdated: true } outdated)
+                {
+                    var refusal = SiteFormat.Refusal(compared, outdated.Format);
+                    return new Result.Declined(new Problem(ProblemCode.Conflict, $"{refusal}; nothing was done"));
+                }
+
                 if (compared is not null && !request.Node.Get<SiteService>().RequestComparison(rows, compared))
                 {
                     return new Result.Declined(SiteRemoval.Absent(compared));

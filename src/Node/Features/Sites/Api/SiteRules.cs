@@ -17,7 +17,7 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(20);
 
-    public ISiteSessions Sessions { get; } = new SiteSessions(node, service.Owners);
+    public ISiteSessions Sessions { get; } = new SiteSessions(node);
 
     public bool HasIdentity => service.HasIdentity;
 
@@ -118,14 +118,11 @@ internal sealed class SiteRules(NodeServices node, SiteService service) : ISites
             return unsafeTakeover;
         }
 
-        if (Writable.At(node.Consensus.StateVersion).Handovers)
-        {
-            definition = SharingEditions.MarkFailover(rows, before, definition);
-        }
+        definition = SharingEditions.MarkFailover(rows, before, definition);
 
         definition = EndedSharing.RecordEnd(
             before,
-            EndedSharing.RetainMergeRules(rows, before, definition),
+            EndedSharing.RetainMergeRules(before, definition),
             UnixTime.ToMicroseconds(node.Time.GetUtcNow()),
             isImplied: !specified.HasSites,
             forcedAt: isForced ? rows.Position.Revision : null

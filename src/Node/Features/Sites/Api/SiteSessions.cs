@@ -5,6 +5,12 @@ namespace RaftCluster.Node.Features.Sites;
 
 internal sealed class SiteSessions : ISiteSessions
 {
+    /// <summary>
+    /// Nodes of 0.8.0 reject a site's session tokens while its row has a lower format, as it has between
+    /// <c>raftctl site name</c> and the first link under their leader.
+    /// </summary>
+    private const int FirstFormatWithSessions = 4;
+
     private readonly NodeServices _node;
     private readonly SharedRevision _sharedRevision;
     private readonly SiteWaits _waits;
@@ -14,11 +20,11 @@ internal sealed class SiteSessions : ISiteSessions
     private volatile Identity? _identity;
     private volatile SiteProgress? _progress;
 
-    public SiteSessions(NodeServices node, TableOwners owners)
+    public SiteSessions(NodeServices node)
     {
         _node = node;
         _sharedRevision = new SharedRevision(node.Store);
-        _waits = new SiteWaits(node, this, owners);
+        _waits = new SiteWaits(node, this);
     }
 
     /// <summary>How far this node has the changes of other sites. Each change gives a new object.</summary>
@@ -50,7 +56,7 @@ internal sealed class SiteSessions : ISiteSessions
                 var self = OwnSite.Read(rows);
                 _identity = identity = new(
                     rows.Position.Revision,
-                    PageFeatures.Of(self?.Format).Sessions ? self : null,
+                    self?.Format >= FirstFormatWithSessions ? self : null,
                     KnownFailovers.Read(rows)
                 );
             }

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Shared;
@@ -13,11 +12,11 @@ namespace RaftCluster.Node.Features.Sites;
 /// Example: a client writes a row at site B, and then reads it at A. Its session token names that revision of B. The
 /// read waits here until replication has brought the revision to A, which <c>sessions.Progress</c> tells.
 /// <para>
-/// A single task checks all waiting requests, and they share the questions to the owners of tables. So a token with a
-/// forged, unreachable revision delays only its own request.
+/// A single task checks all waiting requests. So a token with a forged, unreachable revision delays only its own
+/// request.
 /// </para>
 /// </remarks>
-internal sealed class SiteWaits(NodeServices node, SiteSessions sessions, TableOwners owners)
+internal sealed class SiteWaits(NodeServices node, SiteSessions sessions)
 {
     /// <summary>How soon the watching task notices that all requests have given up.</summary>
     private static readonly TimeSpan _idleCheck = TimeSpan.FromSeconds(1);
@@ -26,9 +25,6 @@ internal sealed class SiteWaits(NodeServices node, SiteSessions sessions, TableO
     /// The least time that is left to serve a request after its wait, unless its whole timeout is shorter.
     /// </summary>
     private static readonly TimeSpan _minTimeLeft = TimeSpan.FromMilliseconds(500);
-
-    /// <summary>A working link usually ends a wait sooner, without a question to a table's owner.</summary>
-    private static readonly TimeSpan _askAfter = TimeSpan.FromMilliseconds(100);
 
     private readonly HashSet<Waiter> _waiters = [];
     private bool _isWatching;
@@ -80,16 +76,12 @@ internal sealed class SiteWaits(NodeServices node, SiteSessions sessions, TableO
         using var onShutdown = deadline.ExpireWith(node.Health.Ending);
         using var onAbort = deadline.ExpireWith(request.Aborted);
         Add(waiter);
-        using var ended = new CancellationTokenSource();
-        var asking = node.Options.TrustFirstSite ? AskOwnersAsync(waiter, ended.Token) : Task.CompletedTask;
         await waiter.Task.WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (_waiters)
         {
             _waiters.Remove(waiter);
         }
 
-        ended.Cancel();
-        await asking;
         if (waiter.FindMissing(sessions.Progress) is not { } site)
         {
             // The caller's credentials may have expired during the wait.
@@ -108,32 +100,6 @@ internal sealed class SiteWaits(NodeServices node, SiteSessions sessions, TableO
         {
             Retryable = true,
         };
-    }
-
-    /// <summary>Ends the wait for sites that a table does not list, once its owner confirms the list.</summary>
-    private async Task AskOwnersAsync(Waiter waiter, CancellationToken ended)
-    {
-        try
-        {
-            for (var pause = _askAfter; ; pause = _idleCheck)
-            {
-                var since = node.Time.GetTimestamp();
-                await Task.Delay(pause, node.Time, ended);
-                var progress = sessions.Progress;
-                foreach (var table in waiter.HeldByUnlistedSites(progress))
-                {
-                    if (await owners.ConfirmsSitesAsync(table, progress.DefinitionOf(table)!, since, ended))
-                    {
-                        waiter.Confirmed = waiter.Confirmed.Add(table);
-                        waiter.ReleaseIfCovered(sessions.Progress);
-                    }
-                }
-            }
-        }
-        catch (OperationCanceledException) when (ended.IsCancellationRequested)
-        {
-            // The request no longer waits.
-        }
     }
 
     private void Add(Waiter waiter)
@@ -192,21 +158,12 @@ internal sealed class SiteWaits(NodeServices node, SiteSessions sessions, TableO
     private sealed class Waiter(OtherSites seen, string[] tables)
         : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
     {
-        /// <summary>The tables whose owners have confirmed their sites.</summary>
-        public ImmutableHashSet<string> Confirmed { get; set; } = [];
-
-        public IEnumerable<string> HeldByUnlistedSites(SiteProgress progress) =>
-            tables.Where(table =>
-                progress.FindMissing(seen.Positions, table, Confirmed.Contains(table)) is not null
-                && progress.FindMissing(seen.Positions, table, isListCurrent: true) is null
-            );
-
         /// <summary>The name of a site whose changes are still missing; null for none.</summary>
         public string? FindMissing(SiteProgress progress)
         {
             foreach (var table in tables)
             {
-                if (progress.FindMissing(seen.Positions, table, Confirmed.Contains(table)) is { } site)
+                if (progress.FindMissing(seen.Positions, table) is { } site)
                 {
                     return site;
                 }

@@ -77,7 +77,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         // site that had this name.
         var options = request.Node.Options;
         var namedTime = options.SkipsReplacedEvents ? SitePageBuilder.Now(request.Node.Consensus.Clock) : (long?)null;
-        var identity = OwnSite.For(name, options.ClusterId, localSite, namedTime);
+        var identity = SiteFormat.Adopt(OwnSite.For(name, options.ClusterId, localSite, namedTime));
         var put = (identity with { SetBackTime = null, HasStrandedWrites = false }).ToPut();
         var resumed = others
             .Where(static other => other.IsSuspended || (other.GapTime ?? other.OverruledTime) is not null)
@@ -100,7 +100,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         // The site's row also has the position up to which its changes were pulled. If that advances meanwhile, this
         // put sets it back, which is harmless: applying a change twice has no effect. The link stays suspended while a
         // merge could discard local writes (HasStrandedWrites), until an operator names this site again.
-        var site = (existingSite ?? new SiteRow(urls, Position: 0, Copied: [])) with
+        var site = (existingSite ?? new SiteRow(urls, Position: 0, Copied: [], Format: SiteFormat.Current)) with
         {
             Name = name,
             Urls = urls,
@@ -128,8 +128,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             ],
         };
 
-    private static Plan Propose(Transaction transaction) =>
-        Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedTables, transaction));
+    private static Plan Propose(Transaction transaction) => Plan.Propose(EntryCodec.EncodeTransaction(transaction));
 
     private static Plan Reject(string why) => Plan.Reject(Conflict(why));
 

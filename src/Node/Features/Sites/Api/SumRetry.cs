@@ -1,6 +1,5 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -17,10 +16,7 @@ internal sealed class SumRetry(RequestContext request, List<(SiteRow Site, strin
 {
     /// <summary>Whether this is a marked retry at a site. It spares other writes the cost of <c>Find</c>.</summary>
     public static bool IsCandidate(RequestContext request) =>
-        SiteAttempts.IsRetry(request)
-        && !request.Options.IsForwarded
-        && request.Node.Sites.Sessions.Self is not null
-        && request.Node.Consensus.StateVersion >= EntryFormats.OfMarkedRetries;
+        SiteAttempts.IsRetry(request) && !request.Options.IsForwarded && request.Node.Sites.Sessions.Self is not null;
 
     /// <summary>Returns null if a write of these tables need not wait.</summary>
     public static SumRetry? Find(RequestContext request, IEnumerable<string> written)
@@ -49,7 +45,6 @@ internal sealed class SumRetry(RequestContext request, List<(SiteRow Site, strin
                     )
                     .Select(site => SiteRow.Read(rows, site))
                     .OfType<SiteRow>()
-                    .Where(static site => PageFeatures.Of(site.Format).Receipts)
                     .Select(site => (site, name))
             );
         }

@@ -35,9 +35,8 @@ internal sealed class TableJoin(string site, string table) : Write
             return Reject($"{table} is not shared: run 'raftctl table share' first");
         }
 
-        // A table can be blocked only until it has first merged with another (its lineage is new). A site that still
-        // merges rows like the oldest release (MergeRulesVersion is null) blocks none.
-        var canBeBlocked = localSite.MergeRulesVersion is not null && lineage.IsNew;
+        // A table can be blocked only until it has first merged with another (its lineage is new).
+        var canBeBlocked = lineage.IsNew;
 
         // A mistyped name must not leave a permission for a later table.
         var existsSomewhere = found is not null || IsAdvertisedByAnySite(request, rows);
@@ -57,8 +56,7 @@ internal sealed class TableJoin(string site, string table) : Write
         // that the table still does not exist here.
         var unchanged = new TableRequirement(table, found?.Revision ?? 0);
         var join = (lineage with { MayJoin = true }).ToConditionalWrite(unchanged, lineageRevision);
-        // Older nodes store no lineages. This entry format is accepted only once no such node is a member.
-        return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedExpiry, join));
+        return Plan.Propose(EntryCodec.EncodeTransaction(join));
     }
 
     public override Result Conclude(RequestContext request, Outcome outcome) =>

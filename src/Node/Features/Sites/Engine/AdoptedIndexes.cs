@@ -12,7 +12,7 @@ internal static class AdoptedIndexes
     /// <summary>The operations that follow the new definition.</summary>
     public static Operation[] Adapt(LocalSite local, Table? known, TableDefinition after, CancellationToken stop)
     {
-        if (known is null || !Writable.At(local.Consensus.StateVersion).EnsuredTables)
+        if (known is null)
         {
             return [];
         }

@@ -29,10 +29,10 @@ internal sealed record AdvertisedTable(
     /// <summary>The text of its <see cref="TableLineage"/>; null when it has none.</summary>
     public string? Lineage { get; init; }
 
-    /// <summary>The text of its <see cref="DefinitionChanges"/>; null for none. Older releases ignore it.</summary>
+    /// <summary>The text of its <see cref="DefinitionChanges"/>; null for none.</summary>
     public string? Changes { get; init; }
 
-    /// <summary>The result of <see cref="FormerTextOf"/>. Older releases ignore it.</summary>
+    /// <summary>The result of <see cref="FormerTextOf"/>.</summary>
     public string? Former { get; init; }
 
     /// <summary>
@@ -60,8 +60,8 @@ internal sealed record AdvertisedTable(
 
     /// <summary>
     /// Returns a definition as the text that is sent to other sites. Every page needs all definitions, so texts are
-    /// cached. Older releases reject a definition with unknown members, so <see cref="Changes"/> and
-    /// <see cref="Former"/> are sent beside it. The other fields that are cleared here are each site's own state.
+    /// cached. <see cref="Changes"/> and <see cref="Former"/> are sent beside it.
+    /// The other fields that are cleared here are each site's own state.
     /// </summary>
     public static string TextOf(TableDefinition definition) =>
         _texts.GetValue(

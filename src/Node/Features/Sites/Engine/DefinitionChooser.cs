@@ -12,10 +12,10 @@ namespace RaftCluster.Node.Features.Sites;
 /// the two are the same table.
 /// </summary>
 /// <remarks>
-/// Example: <c>orders</c> has the sites A and B, so A is its owner, and B is below state version 10. When A adds a
-/// column, its edition rises from 1 to 2, and B adopts that definition from the next page (replication response). If B
-/// has meanwhile forced a different change, both have edition 2, and the link skips the table until an operator makes
-/// the definitions equal.
+/// Example: <c>orders</c> has the sites A and B, so A is its owner, and also lists a site that has never
+/// responded. When A adds a column, its edition rises from 1 to 2, and B adopts that definition from the next page
+/// (replication response). If B has meanwhile forced a different change, both have edition 2, and the link skips the
+/// table until an operator makes the definitions equal.
 /// </remarks>
 internal sealed class DefinitionChooser(LocalSite local)
 {
@@ -62,14 +62,7 @@ internal sealed class DefinitionChooser(LocalSite local)
         if (!AreCompatible(pair, localTable, isJoining) || WouldLoseEnsuredColumns(name, pair, head))
         {
             var advice = ShareAdvice.OfDifferent(name, pair.Local, remote, pair.RemoteSite);
-            return UniteEnsured(name, pair, isJoining)
-                ?? RaiseForOlderSite(pair, head)
-                ?? throw new LinkException(LinkReason.Definition, advice);
-        }
-
-        if (IsOwnerDroppedByMistake(pair, localTable, head))
-        {
-            return null;
+            return UniteEnsured(name, pair, isJoining) ?? throw new LinkException(LinkReason.Definition, advice);
         }
 
         // A site that joins a table which others already share accepts their owner, whatever the editions are.
@@ -125,20 +118,6 @@ internal sealed class DefinitionChooser(LocalSite local)
             }
             : null;
     }
-
-    /// <summary>
-    /// A site of an older release follows only editions. The owner raises one for the changes that were made without
-    /// one, before that site was known to be old.
-    /// </summary>
-    private TableDefinition? RaiseForOlderSite(DefinitionPair pair, PageHead head) =>
-        pair is { Local.Sharing: { Changes: not null } sharing, HaveSameEdition: true, HaveSameOwner: true }
-        && !PageFeatures.Of(head.Site.Format).UnitedDefinitions
-        && local.ReadFailovers().OwnerOf(pair.Local, pair.LocalSite) == pair.LocalSite
-            ? pair.Local with
-            {
-                Sharing = sharing with { Edition = sharing.Edition + 1 },
-            }
-            : null;
 
     private bool IsFirstMeetingOfEnsured(string name, DefinitionPair pair)
     {
@@ -196,7 +175,7 @@ internal sealed class DefinitionChooser(LocalSite local)
     {
         // If the definition names this site as a home, this cluster may replace a lost one, whose last writes only the
         // other sites have. So writes to those rows are blocked (IsHeld) until it has caught up with them.
-        var blocksWrites = CanBlockWrites(self) && remote.HasHomeAt(self.Name);
+        var blocksWrites = remote.HasHomeAt(self.Name);
         return remote with
         {
             // A home that is being handed to this site stays with its previous site, until that one's writes are here.
@@ -209,12 +188,6 @@ internal sealed class DefinitionChooser(LocalSite local)
             ),
         };
     }
-
-    /// <summary>
-    /// Whether all local nodes understand a block of writes. Those of older releases would ignore it, and a site
-    /// accepts the second page format only once none of them is left.
-    /// </summary>
-    private static bool CanBlockWrites(OwnSite self) => PageFeatures.Of(self.Format).BlockedHomes;
 
     /// <summary>
     /// Whether one site can adopt the other's definition without an operator. If they differ in more than sites and
@@ -275,19 +248,6 @@ internal sealed class DefinitionChooser(LocalSite local)
         // This is the validation that a client's change of a table gets.
         var error = DefinitionChange.Decide(before, newer, out _);
         return error is null;
-    }
-
-    /// <summary>
-    /// Whether the remote definition drops the owner by mistake, and must be ignored. Suppose that the owner A removes
-    /// B from [A, B, C]. If B runs release 0.2.0, it concludes that A has left, and advertises a newer edition with
-    /// [B, C]. Site C can tell that this is wrong, because it still follows the table at A.
-    /// </summary>
-    private bool IsOwnerDroppedByMistake(DefinitionPair pair, Table localTable, PageHead head)
-    {
-        // Every release after 0.2.0 sends SharedWithOthersOnly, even if it is empty. Its content is irrelevant here.
-        var runsOldestRelease = head.SharedWithOthersOnly is null;
-        var dropsOwner = pair.IsRemoteNewer && !pair.Remote.Sites.Contains(pair.LocalOwner);
-        return runsOldestRelease && dropsOwner && IsFollowed(localTable, pair.LocalOwner);
     }
 
     /// <summary>

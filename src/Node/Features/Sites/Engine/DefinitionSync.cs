@@ -107,9 +107,9 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
             throw new LinkException(LinkReason.Starting, "replication of a table has just been suspended");
         }
 
-        // Two more problems are worth reporting, and don't stop the link: a table that the other site has stopped
-        // advertising without a reason (a silent one), and a local log whose time is too far ahead.
-        return (tables, problem ?? Departures.FindSilentTableError(site, head) ?? CheckHistoryAheadOfClock(tables));
+        // One more problem is worth reporting, and does not stop the link: a table that the other site has stopped
+        // advertising without a reason (a silent one).
+        return (tables, problem ?? Departures.FindSilentTableError(site, head));
     }
 
     /// <summary>All three helpers cache their results by table. Those of dropped tables must not accumulate.</summary>
@@ -174,12 +174,12 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
             }
             else if (_chooser.Choose(advertised.Name, localTable, remote, self, head, isJoining) is { } newDefinition)
             {
-                newDefinition = _unions.Complete(self, head, advertised, localTable, newDefinition);
+                newDefinition = UnitedDefinitions.Complete(self, advertised, localTable, newDefinition);
                 await _rivals.ReportIfLostAsync(self.Name, site, localTable, newDefinition, stop);
                 localTable = await local.DefineAsync(advertised.Name, localTable, newDefinition, stop);
             }
 
-            localTable = await _unions.AdoptFormerColumnsAsync(self, head, localTable, remote, stop);
+            localTable = await _unions.AdoptFormerColumnsAsync(self, localTable, remote, stop);
 
             // A client may just have dropped the table, or removed that site from it.
             if (localTable?.Definition.Sites.Contains(site.Name) != true)
@@ -188,27 +188,13 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
             }
 
             var linked = new LinkedTable(localTable, remote, advertised);
-            return new Result(Outcome.Linked, await RecordMergeAsync(linked, isFollowed, self, stop));
+            return new Result(Outcome.Linked, await _lineages.RecordMergeAsync(linked, isFollowed, self.Name, stop));
         }
         catch (LinkException fault) when (ConcernsOneTable(fault))
         {
             return new Result(state == CopyState.Followed ? Outcome.Interrupted : Outcome.Waiting, Fault: fault);
         }
     }
-
-    /// <summary>
-    /// Adds the other site's sharing to the local table's lineage: the list of the sharings whose rows it has merged.
-    /// A site that merges rows like the oldest release (<c>MergeRulesVersion</c> is null) stores no lineages.
-    /// </summary>
-    private ValueTask<LinkedTable> RecordMergeAsync(
-        LinkedTable table,
-        bool isFollowed,
-        OwnSite self,
-        CancellationToken stop
-    ) =>
-        self.MergeRulesVersion is null
-            ? ValueTask.FromResult(table)
-            : _lineages.RecordMergeAsync(table, isFollowed, self.Name, stop);
 
     private static CopyState StateOf(CopiedTable? copy, Table? localTable, ulong? remoteBase) =>
         copy is null || copy.RemoteBase != remoteBase ? CopyState.Missing
@@ -239,31 +225,6 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
         // The table is not shared here. If it was once copied from this very sharing, this site has left it, and must
         // not create it again just because the other site has not noticed yet.
         return state != CopyState.Missing;
-    }
-
-    /// <summary>
-    /// Returns an error if the other site is rejecting this site's writes as too far in the future; otherwise null. The
-    /// log's time never goes back. So if a clock was an hour ahead and is corrected, new writes get future stamps for
-    /// an hour. The other site's link stalls at them, and this reports the cause here.
-    /// </summary>
-    private LinkException? CheckHistoryAheadOfClock(List<LinkedTable> tables)
-    {
-        var secondsAhead = (local.Store.Applied.Time - local.Now) / TimeSpan.MicrosecondsPerSecond;
-        if (tables.Count == 0 || secondsAhead <= IncomingChanges.MaxClockLead.TotalSeconds)
-        {
-            return null;
-        }
-
-        // Once all sites are upgraded, they accept such stamps.
-        using var rows = local.Store.Read();
-        return PageFormats.AcceptsFutureTimes(rows)
-            ? null
-            : new LinkException(
-                LinkReason.Clock,
-                $"the remote site rejects this site's writes, whose timestamps are {secondsAhead} s ahead of its "
-                    + "clock: upgrade all sites and run 'raftctl upgrade finish' at each, or follow 'A clock was far "
-                    + "ahead' in docs/operate/site-recovery.md"
-            );
     }
 
     private readonly record struct Result(Outcome Outcome, LinkedTable? Table = null, LinkException? Fault = null);

@@ -102,7 +102,7 @@ internal sealed class Departures(LocalSite local)
 
         var areThirdSitesSilent = AreThirdSitesSilent(table, self, site);
         var current = table.Definition;
-        var newDefinition = FindReason(current, self.Name, copy, head) switch
+        var newDefinition = FindReason(current, copy, head) switch
         {
             Reason.OtherSiteLeft => SitesDefinition.Without(current, site.Name, self.Name),
             Reason.ThisSiteWasRemoved => SitesDefinition.Unshared(current),
@@ -116,22 +116,22 @@ internal sealed class Departures(LocalSite local)
 
         // IsImplied only causes a warning: a client there ended the sharing by omitting "sites", maybe by mistake.
         var isImplied = head.LeftTables?.Any(left => left.Name == table.Name && left.IsImplied) == true;
-        _ = await local.DefineAsync(table.Name, table, WithMergeRulesRetained(table, newDefinition), isImplied, stop);
+        _ = await local.DefineAsync(
+            table.Name,
+            table,
+            EndedSharing.RetainMergeRules(current, newDefinition),
+            isImplied,
+            stop
+        );
         return true;
     }
 
-    private static Reason FindReason(TableDefinition current, string self, CopiedTable copy, PageHead head)
+    private static Reason FindReason(TableDefinition current, CopiedTable copy, PageHead head)
     {
-        if (head.SharedWithOthersOnly is not { } sharedWithOthersOnly)
-        {
-            // Release 0.2.0 does not send that list. But only the table's owner (the first of its sites) removes sites.
-            // So if this site is the owner, it can't have been removed.
-            var isOwner = current.Sites[0] == self;
-            return isOwner ? Reason.OtherSiteLeft : Reason.Unknown;
-        }
-
         // The other site has left if it no longer shares the table with any site.
-        if (sharedWithOthersOnly.FirstOrDefault(sharing => sharing.Base == copy.RemoteBase) is not { } stillShared)
+        if (
+            head.SharedWithOthersOnly?.FirstOrDefault(sharing => sharing.Base == copy.RemoteBase) is not { } stillShared
+        )
         {
             return Reason.OtherSiteLeft;
         }
@@ -189,23 +189,13 @@ internal sealed class Departures(LocalSite local)
             var knowsCurrentDefinition = head.Confirmed >= table.Revision;
             if (isAboutCurrentSharing && knowsCurrentDefinition)
             {
-                var newDefinition = WithMergeRulesRetained(
-                    table,
+                var newDefinition = EndedSharing.RetainMergeRules(
+                    current,
                     SitesDefinition.Without(current, site.Name, self.Name)
                 );
                 _ = await local.DefineAsync(table.Name, table, newDefinition, left.IsImplied, stop);
             }
         }
-    }
-
-    /// <summary>
-    /// Keeps the columns' merge rules if the new definition ends the sharing, because devices and a later sharing still
-    /// merge by them.
-    /// </summary>
-    private TableDefinition WithMergeRulesRetained(Table table, TableDefinition newDefinition)
-    {
-        using var rows = local.Store.Read();
-        return EndedSharing.RetainMergeRules(rows, table.Definition, newDefinition);
     }
 
     /// <summary>Whether all third sites of the table have stopped advertising it too; true if it has none.</summary>

@@ -29,12 +29,6 @@ internal static class EarlyExpiries
     /// </summary>
     public static Task RenewKeptAliveAsync(LocalSite local, IEnumerable<LinkedTable> tables, CancellationToken stop)
     {
-        // MergeRulesVersion is null while the site merges rows like the oldest release, which replicates no deadlines.
-        if (local.MergeRulesVersion is null)
-        {
-            return Task.CompletedTask;
-        }
-
         using var rows = local.Store.Read();
         var sharingStarts = tables.ToDictionary(
             static table => table.Local.Name,

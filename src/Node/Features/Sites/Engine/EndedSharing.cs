@@ -75,17 +75,12 @@ internal static class EndedSharing
     /// merge by them. Any other definition is returned unchanged.
     /// </summary>
     /// <param name="before">The current definition; null for a new table.</param>
-    public static TableDefinition RetainMergeRules(IRowReader rows, TableDefinition? before, TableDefinition after)
+    public static TableDefinition RetainMergeRules(TableDefinition? before, TableDefinition after)
     {
         var endsSharing = before is { Sites.IsEmpty: false } && after.Sites.IsEmpty;
         // The new definition needs columns to carry rules, and must not already have its own way to merge.
         var canTakeRules = after is { Leaderless: null, IsFree: false, Conflicts: not ConflictRule.Merge };
         if (!endsSharing || !canTakeRules || MergeDefinition.RulesOf(before!) is not { Count: > 0 } rules)
-        {
-            return after;
-        }
-
-        if (WouldRulesPreventDowngrade(rows))
         {
             return after;
         }
@@ -106,12 +101,4 @@ internal static class EndedSharing
             return MergeDefinition.Check(kept) is null ? kept : column;
         }
     }
-
-    /// <summary>
-    /// Whether the cluster could still be downgraded to release 0.2.0, which can't read merge rules in an unshared
-    /// table. Keeping the rules would end that, so the caller drops them. It can be downgraded while it has no device,
-    /// and still uses the first version of the logic that merges rows (for which <c>MergeRulesVersion</c> is null).
-    /// </summary>
-    private static bool WouldRulesPreventDowngrade(IRowReader rows) =>
-        OwnSite.Read(rows)?.MergeRulesVersion is null && rows.SizeOf(SystemTables.Devices).Rows == 0;
 }

@@ -76,7 +76,7 @@ internal sealed partial class FailoverDriver(LocalSite local, Func<string, LinkS
     private Task RecordDrainedAsync(KnownFailovers known, CancellationToken leadershipEnded)
     {
         using var rows = local.Store.Read();
-        if (known.All.IsEmpty || OwnSite.Read(rows) is not { } self || !PageFeatures.Of(self.Format).Receipts)
+        if (known.All.IsEmpty || OwnSite.Read(rows) is not { } self)
         {
             return Task.CompletedTask;
         }

@@ -16,8 +16,7 @@ internal sealed record FailoverStep(FailoverPhase Phase, IEnumerable<HomeMove> M
 /// <c>failover.Site</c> becomes the standby, and <c>failover.To</c> the active site. Both run this class, and advance
 /// the shared phase in turns: see <see cref="AtActiveSite"/> and <see cref="AtStandby"/>. A home is the one site that
 /// may write a key prefix. The old home stops writing first, and the new one starts once it has all earlier writes.
-/// Each <c>Why</c> method returns what a step waits for, or null. A site below state version 8 takes no steps, so the
-/// active site infers them from its homes and confirmations.
+/// Each <c>Why</c> method returns what a step waits for, or null.
 /// </remarks>
 internal sealed class FailoverSteps(
     LocalSite local,
@@ -70,10 +69,7 @@ internal sealed class FailoverSteps(
             : null;
 
     /// <summary>Whether a site that was taken over by force has stopped, and all its writes are here.</summary>
-    public bool IsDrained() =>
-        failover is { IsForced: true, IsStandby: true }
-        && SupportsFailovers(failover.Site)
-        && WhyNotInSync(failover.Site) is null;
+    public bool IsDrained() => failover is { IsForced: true, IsStandby: true } && WhyNotInSync(failover.Site) is null;
 
     private FailoverStep AtActiveSite(string site) =>
         failover.Phase switch
@@ -84,27 +80,16 @@ internal sealed class FailoverSteps(
                 WhyNotForce(),
                 Take().Select(Unblocked)
             ),
-            FailoverPhase.Stopping when SupportsFailovers(site) => Stay(
-                WhyNotInSync(site) ?? $"{site} has not stopped writing yet"
-            ),
-            FailoverPhase.Stopping or FailoverPhase.Stopped => Advance(
+            FailoverPhase.Stopping => Stay(WhyNotInSync(site) ?? $"{site} has not stopped writing yet"),
+            FailoverPhase.Stopped => Advance(
                 FailoverPhase.Standby,
                 WhyNotInSync(site) ?? WhyHomesRemain() ?? WhyBlocked()
             ),
             // A third site may still hand a home to the lost one.
             FailoverPhase.Standby when failover.IsForced => Stay() with { Moves = Take() },
-            FailoverPhase.Standby when SupportsFailovers(site) => Stay() with { Moves = TakeUnwritten() },
-            FailoverPhase.Returning when SupportsFailovers(site) => Stay(
-                WhyNotInSync(site) ?? $"{site} has yet to catch up"
-            ),
-            FailoverPhase.Returning => Advance(FailoverPhase.Ready, WhyNotInSync(site)),
+            FailoverPhase.Standby => Stay() with { Moves = TakeUnwritten() },
+            FailoverPhase.Returning => Stay(WhyNotInSync(site) ?? $"{site} has yet to catch up"),
             FailoverPhase.Ready => Advance(FailoverPhase.Returned, WhyNotInSync(site) ?? WhyNotHandBack(), HandBack()),
-            FailoverPhase.Returned
-                when !SupportsFailovers(site)
-                    && Tables.TrueForAll(table => table.Revision <= linkOf(site)?.Confirmed) => new(
-                FailoverPhase.Ended,
-                []
-            ),
             FailoverPhase.Returned => Stay(WhyNotInSync(site) ?? $"{site} has yet to fetch the last writes"),
             _ => Stay(),
         };
@@ -124,8 +109,6 @@ internal sealed class FailoverSteps(
     private FailoverStep Advance(FailoverPhase next, string? obstacle, IEnumerable<HomeMove>? moves = null) =>
         obstacle is null ? new(next, moves ?? []) : Stay(obstacle);
 
-    private bool SupportsFailovers(string site) => PageFeatures.Of(SiteRow.Read(rows, site)?.Format).Failovers;
-
     /// <summary>Null once a site knows of this phase, and all that it had written by then is here.</summary>
     private string? WhyNotInSync(string site)
     {
@@ -140,7 +123,7 @@ internal sealed class FailoverSteps(
             return $"{self} has yet to catch up with {site}";
         }
 
-        var hasHeard = !SupportsFailovers(site) || head.Failovers?.Contains(failover) == true;
+        var hasHeard = head.Failovers?.Contains(failover) == true;
         return hasHeard ? null : $"{site} has yet to hear from {self}";
     }
 
@@ -171,8 +154,7 @@ internal sealed class FailoverSteps(
 
             // Wait briefly until a third site knows of the failover. If it can't relay all lock guards, it then sends
             // those of the lost site first.
-            var relaysGuards =
-                name != failover.Site && site.Format >= PageFormats.Sixth && age.Duration() < _maxBacklogAge;
+            var relaysGuards = name != failover.Site && age.Duration() < _maxBacklogAge;
             if (relaysGuards && WhyNotInSync(name) is { } unheard)
             {
                 return unheard;

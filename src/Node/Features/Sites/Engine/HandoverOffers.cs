@@ -24,12 +24,6 @@ internal sealed class HandoverOffers(LocalSite local)
     /// <summary>The current offer to a site; null if there is nothing to offer.</summary>
     public string? To(string site)
     {
-        // An older node of this site sends no offer, and the receiver would store and delete this one in turns.
-        if (!Writable.At(local.Consensus.StateVersion).Handovers)
-        {
-            return null;
-        }
-
         if (!_built.TryGetValue(site, out var offer) || offer.Revision < local.Store.SiteRevisions.Offers)
         {
             using var rows = local.Store.Read();

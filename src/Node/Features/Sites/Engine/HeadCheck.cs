@@ -12,17 +12,29 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, LinkStatus status, ILogger log)
 {
+    private const byte FirstFormatWithLeases = 3;
+
     private readonly SiteRollbackDetector _localRollback = new(local);
 
     /// <summary>Checks every head as soon as it arrives, also during a table copy or a comparison.</summary>
-    /// <exception cref="LinkException">The page is from another cluster, or its clock is too far ahead.</exception>
+    /// <exception cref="LinkException">
+    /// The page is from another cluster or an outdated site, or its clock is too far ahead.
+    /// </exception>
     public async Task VerifySenderAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
         ThrowIfOtherCluster(site, head);
         var skew = TimeSpan.FromMicroseconds(head.Clock - local.Now);
 
-        // A failover and the link's status must take effect even if the clock then rejects the page.
+        // A failover must take effect even if the page is then rejected, or two sites would write the same rows.
         await WriteFence.ApplyAsync(local, self.Name, site, head, stop);
+
+        // An outdated site counts as unreachable. Its stored format makes all nodes refuse to forward writes there.
+        if (head.Site.Format < SiteFormat.Current)
+        {
+            await (head.Site.Format == site.Format ? Task.CompletedTask : StoreRemoteFormatAsync(site, head, stop));
+            throw new LinkException(LinkReason.Version, SiteFormat.Refusal(site.Name, head.Site.Format));
+        }
+
         status.NoteResponse(head, skew);
         status.NoteMissing(site, head);
         if (skew > IncomingChanges.MaxClockLead)
@@ -67,21 +79,14 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
             return true;
         }
 
-        // 5. The other site was upgraded, and accepts another page format.
+        // 5. The other site was upgraded.
         if (head.Site.Format != storedOther.Format)
         {
-            _ = await StoreRemoteFormatAsync(self, storedOther, head, stop);
+            _ = await StoreRemoteFormatAsync(storedOther, head, stop);
             return true;
         }
 
-        // 6. This site was upgraded, and can use newer merge rules.
-        if (ShouldAdoptNewerRules(self, storedOther, head))
-        {
-            await local.AdoptRulesAsync(NewestRulesOf(self), stop);
-            return true;
-        }
-
-        // 7. The other site was rolled back, and still has its id. With a new id, case 4 has restarted the link.
+        // 6. The other site was rolled back, and still has its id. With a new id, case 4 has restarted the link.
         var hasLostRevisions = head.Revision < cursor.LastApplied;
         if (hasLostRevisions || hasReusedRevision)
         {
@@ -135,15 +140,14 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         throw new LinkException(
             LinkReason.OtherSite,
             $"the remote site has lost its revision {lostRevision}: its data directories were rolled back. It gets a "
-                + "new id when it contacts this site. If it runs 0.2.0, upgrade it, or restore it from a backup of "
-                + "itself"
+                + "new id when it contacts this site"
         );
     }
 
     /// <summary>Stalls the link while the other site responds under an id that it had already replaced.</summary>
     private static void ThrowIfIdIsRetired(SiteRow storedOther, PageHead head)
     {
-        if (IsAbleToReplaceRetiredId(head) && storedOther.HasRetired(head.Site.Id))
+        if (storedOther.HasRetired(head.Site.Id))
         {
             throw new LinkException(
                 LinkReason.OtherSite,
@@ -153,52 +157,24 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         }
     }
 
-    /// <summary>
-    /// Whether the other site takes a new id once it learns that its id is retired. A release before 0.4.0 does not, so
-    /// waiting for it would not help. Such a release is recognized by not sending <c>IsIdRetired</c> itself.
-    /// </summary>
-    private static bool IsAbleToReplaceRetiredId(PageHead head) => head.IsIdRetired is not null;
-
-    /// <summary>
-    /// Whether to switch to a newer version of the logic that merges rows (the merge rules). Those versions are
-    /// numbered like the page formats, so a site that accepts format 3 may use version 3. The switch prevents a
-    /// downgrade to 0.2.0. So it waits until it is useful: until a site with a later release shares a table.
-    /// </summary>
-    private static bool ShouldAdoptNewerRules(OwnSite self, SiteRow storedOther, PageHead head)
-    {
-        // MergeRulesVersion is null for version 1. A site of release 0.2.0 accepts only the first page format.
-        var currentRules = self.MergeRulesVersion ?? 1;
-        var sharesWithLaterRelease = PageFeatures.Of(storedOther.Format).NewerMergeRules && !head.Tables.IsEmpty;
-        return NewestRulesOf(self) > currentRules && sharesWithLaterRelease;
-    }
-
-    private static byte NewestRulesOf(OwnSite self) => Math.Min(self.Format, PageFormats.OfNewestRules);
-
     /// <summary>Records that the other site now accepts another page format, as after an upgrade.</summary>
-    private Task<SiteRow> StoreRemoteFormatAsync(
-        OwnSite self,
-        SiteRow storedOther,
-        PageHead head,
-        CancellationToken stop
-    )
+    private Task<SiteRow> StoreRemoteFormatAsync(SiteRow storedOther, PageHead head, CancellationToken stop)
     {
         // Comparisons of both sites' rows are numbered (Round). Storing a number that neither site has used starts one.
-        var round = NeedsComparisonAfterUpgrade(self, storedOther, head)
+        var round = NeedsComparisonAfterUpgrade(storedOther, head)
             ? Math.Max(storedOther.Round, head.Round) + 1
             : storedOther.Round;
         return local.StoreRowAsync(storedOther with { Format = head.Site.Format, Round = round }, stop);
     }
 
     /// <summary>
-    /// Pages in the older formats don't say which rows are on clients' leases. Once both sites accept a format that
-    /// does, a comparison must fetch that for the tables which are already copied.
+    /// The rows that pages of formats 1 and 2 have brought don't say which are on clients' leases. A comparison must
+    /// fetch that for the tables which are already copied.
     /// </summary>
-    private static bool NeedsComparisonAfterUpgrade(OwnSite self, SiteRow storedOther, PageHead head)
-    {
-        var hasCopiedWithoutLeases = !storedOther.Copied.IsEmpty && !PageFeatures.Of(storedOther.Format).ClientLeases;
-        var bothAcceptLeases = PageFeatures.Of(Math.Min(self.Format, head.Site.Format)).ClientLeases;
-        return hasCopiedWithoutLeases && bothAcceptLeases;
-    }
+    private static bool NeedsComparisonAfterUpgrade(SiteRow storedOther, PageHead head) =>
+        !storedOther.Copied.IsEmpty
+        && storedOther.Format < FirstFormatWithLeases
+        && head.Site.Format >= FirstFormatWithLeases;
 
     /// <summary>
     /// Restarts the link, because the site is new, was restored, or has compacted history that is missing here. All
@@ -218,8 +194,8 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
             );
         }
 
-        // If rows have TTLs, the compacted revisions may have changed one that has since expired there. With an older
-        // release, no copy brings that change back. GapTime makes SiteWarnings report this risk.
+        // If rows have TTLs, the compacted revisions may have changed one that has since expired there. If a site was
+        // outdated then, no copy brings that change back. GapTime makes SiteWarnings report this risk.
         if (hasSameId && hasCopiedTables && SharedLeases.MayMissExpiredWrites(local))
         {
             storedOther = storedOther with { GapTime = local.Now };

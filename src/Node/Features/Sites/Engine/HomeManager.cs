@@ -47,12 +47,6 @@ internal sealed class HomeManager(LocalSite local, Func<string, LinkState?> link
     /// </summary>
     public static async Task BlockWritesAsync(LocalSite local, CancellationToken stop)
     {
-        // Below this state version, the cluster can be downgraded to nodes that would ignore the block.
-        if (!Writable.At(local.Consensus.StateVersion).BlockedHomes)
-        {
-            return;
-        }
-
         foreach (var table in FindTablesWithHomes(local).Where(static one => StateOf(one.Definition) != State.Blocked))
         {
             await TransitionAsync(local, table, WithWritesBlocked(table.Definition, isBlocked: true), stop);

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
@@ -53,8 +52,8 @@ internal static partial class IncomingChanges
     }
 
     /// <summary>
-    /// Whether the local row has the same versions, and only lacks the time at which it expires. Older releases did
-    /// not send that. A comparison repairs such a row, but does not report it as a difference.
+    /// Whether the local row has the same versions, and only lacks the time at which it expires. Pages of format 1
+    /// did not have that. A comparison repairs such a row, but does not report it as a difference.
     /// </summary>
     public static bool LacksOnlyDeadline(IRowReader rows, Table table, SharedRecord incoming)
     {
@@ -108,11 +107,8 @@ internal static partial class IncomingChanges
     {
         return EndedOrigins.WithoutFolded(incoming, stored.Versions.Seen, ReadVectorOfTable);
 
-        // Most records don't need it, so it is read only on demand. Older merge rules don't fold.
-        VersionVector ReadVectorOfTable() =>
-            PageFeatures.Of(OwnSite.Read(rows)?.MergeRulesVersion).FoldedOrigins
-                ? SharedRows.Forgotten(rows, table.Name, rows.Position.Revision)
-                : VersionVector.Empty;
+        // Most records don't need it, so it is read only on demand.
+        VersionVector ReadVectorOfTable() => SharedRows.Forgotten(rows, table.Name, rows.Position.Revision);
     }
 
     /// <summary>A lost version is new if it is not stored, or names more winners than the stored one.</summary>

@@ -14,8 +14,7 @@ internal static partial class IncomingChanges
 {
     /// <summary>
     /// How far another site's clock may be ahead. Later writes win conflicts, so a site whose clock is an hour ahead
-    /// would win them all for an hour. The stamps of its writes have the same limit, until all sites have state version
-    /// 6 and so accept future times.
+    /// would win them all for an hour.
     /// </summary>
     public static readonly TimeSpan MaxClockLead = TimeSpan.FromSeconds(60);
 
@@ -32,9 +31,8 @@ internal static partial class IncomingChanges
 
     /// <summary>Reads and validates one change of a row.</summary>
     /// <param name="table">Its table, as it is defined here.</param>
-    /// <param name="now">This cluster's clock, in microseconds since 1970.</param>
     /// <exception cref="LinkException">It can't be a row of that table, or its time is too far ahead.</exception>
-    public static SharedRecord ParseAndValidate(in SiteChange change, Table table, long now, IRowReader rows)
+    public static SharedRecord ParseAndValidate(in SiteChange change, Table table)
     {
         var record = Parse(change.Record, ReadIfValid);
         if (record is null || !IsKindThatSitesSend(change.Kind) || !IsWellFormed(record, table))
@@ -50,7 +48,7 @@ internal static partial class IncomingChanges
             }
         }
 
-        ThrowIfTooFarAhead(change.Table, record, now, rows);
+        ThrowIfTooFarAhead(change.Table, record);
         return record;
     }
 
@@ -58,9 +56,9 @@ internal static partial class IncomingChanges
     /// Like <see cref="ParseAndValidate"/>, for a change in a table copy. A copy has only rows and lost versions of its
     /// one table: the other kinds describe what a transaction in the change log did.
     /// </summary>
-    public static SharedRecord ParseAndValidateCopied(in SiteChange change, Table table, long now, IRowReader rows) =>
+    public static SharedRecord ParseAndValidateCopied(in SiteChange change, Table table) =>
         change.Table == table.Name && change.Kind is SiteChangeKind.Row or SiteChangeKind.Lost
-            ? ParseAndValidate(change, table, now, rows)
+            ? ParseAndValidate(change, table)
             : throw new LinkException(
                 LinkReason.Malformed,
                 $"the remote site sent rows of {change.Table} in the initial copy of {table.Name}"
@@ -78,9 +76,8 @@ internal static partial class IncomingChanges
     /// </remarks>
     public static SiteChange? ForgottenTombstonesChange(LocalSite local, Table table, PageHead firstPageHead)
     {
-        // The other site sends that vector in the head of the copy's first page, encoded as a record. A site that
-        // merges rows like the oldest release (MergeRulesVersion is null) has no such change.
-        if (firstPageHead.Forgotten is not { } encoded || local.MergeRulesVersion is null)
+        // The other site sends that vector in the head of the copy's first page, encoded as a record.
+        if (firstPageHead.Forgotten is not { } encoded)
         {
             return null;
         }
@@ -153,32 +150,20 @@ internal static partial class IncomingChanges
     /// <summary>Whether a vector has the placeholder origin that a resolution has until its entry is applied.</summary>
     private static bool HasUnstampedWrite(VersionVector seen) => seen.HasOrigin(SharedRecord.Unstamped);
 
-    private static void ThrowIfTooFarAhead(string table, SharedRecord record, long now, IRowReader rows)
+    /// <summary>
+    /// A write keeps its stamp even after the sender's clock is corrected, so rejecting a future one would only delay
+    /// the same result. Only a time beyond the maximum is rejected.
+    /// </summary>
+    private static void ThrowIfTooFarAhead(string table, SharedRecord record)
     {
-        var latest = SharedRows.LatestTimeIn(record.Versions.Seen);
-        var secondsAhead = (latest - now) / TimeSpan.MicrosecondsPerSecond;
-        if (secondsAhead <= MaxClockLead.TotalSeconds)
+        if (SharedRows.LatestTimeIn(record.Versions.Seen) > MaximumTime)
         {
-            return;
+            throw new LinkException(
+                LinkReason.Clock,
+                $"the remote site has a write to {table} whose timestamp is centuries ahead: a clock is or was "
+                    + "wrong. Follow 'A clock was far ahead' in docs/operate/site-recovery.md"
+            );
         }
-
-        // The write keeps its stamp even after the sender's clock is corrected, so rejecting it would only delay the
-        // same result. It is therefore accepted, unless its time is beyond the maximum, or some site still runs a
-        // release whose links would stall at a future time.
-        var isBeyondMaximum = latest > MaximumTime;
-        if (!isBeyondMaximum && PageFormats.AcceptsFutureTimes(rows))
-        {
-            return;
-        }
-
-        var remedy = isBeyondMaximum
-            ? "Follow 'A clock was far ahead' in docs/operate/site-recovery.md"
-            : "The link continues when all sites have state version 6, or when that time has come";
-        throw new LinkException(
-            LinkReason.Clock,
-            $"the remote site has a write to {table} whose timestamp is {secondsAhead} s ahead: a clock is or was "
-                + $"wrong. {remedy}"
-        );
     }
 
     /// <summary>

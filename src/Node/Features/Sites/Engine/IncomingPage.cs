@@ -1,4 +1,3 @@
-using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Idempotency;
@@ -14,7 +13,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 /// <param name="followed">The tables whose initial copy is complete. The changes of others are skipped.</param>
 /// <param name="deltas">Expands the page's deltas; null if the link has requested whole rows.</param>
-internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTable> followed, DeltaExpander? deltas)
+internal sealed class IncomingPage(LocalSite local, List<LinkedTable> followed, DeltaExpander? deltas)
 {
     /// <summary>The transactions of a page are applied in entries of about this size.</summary>
     private const int MaxBytes = 8 << 20;
@@ -53,12 +52,6 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     /// </summary>
     public bool MayUnblockForwardedWrite { get; private set; }
 
-    /// <summary>
-    /// Whether this site still applies version 1 of the merge rules, as older releases do. It has no deadlines,
-    /// and does not know the kind of change <c>JustLost</c>.
-    /// </summary>
-    private bool UsesFirstRules => self.MergeRulesVersion is null;
-
     /// <summary>Whether the link follows a table, so that its changes are applied.</summary>
     public bool Follows(string table) => _followedTables.ContainsKey(table);
 
@@ -75,7 +68,6 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     /// <returns>The leases that must be renewed before the changes are applied.</returns>
     private HashSet<long> Add(ReadOnlyMemory<byte> changes)
     {
-        var now = local.Now;
         var leasesToRenew = new HashSet<long>();
         using var rows = local.Store.Read();
         IncomingChanges.ParseList(changes).ForEach(_pending.Enqueue);
@@ -96,7 +88,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
             {
                 var expanded = deltas?.Expand(rows, change) ?? change;
                 bytesAddedByDeltas += expanded.Record.Length - change.Record.Length;
-                BufferIfNew(rows, table, expanded, now, leasesToRenew);
+                BufferIfNew(rows, table, expanded, leasesToRenew);
             }
         }
 
@@ -114,7 +106,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
 
     private void BufferReceipt(ReadOnlyMemory<byte> receipt)
     {
-        if (_takesReceipt && PageFeatures.Of(self.Format).Receipts)
+        if (_takesReceipt)
         {
             var (keepForMs, keepAtMost) = local.OutcomeLimits;
             var record = IncomingChanges.Parse(receipt, bytes => Receipt.ForEntry(bytes.Span, keepForMs, keepAtMost));
@@ -124,7 +116,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     }
 
     /// <summary>Validates a change of a row, and buffers it unless this site is known to have it.</summary>
-    private void BufferIfNew(IRowReader rows, Table table, SiteChange change, long now, HashSet<long> leasesToRenew)
+    private void BufferIfNew(IRowReader rows, Table table, SiteChange change, HashSet<long> leasesToRenew)
     {
         // A shortcut for large rows that are merged by columns, which compares their bytes without decoding them. A
         // table with homes has no such rows, so this never skips setting MayUnblockForwardedWrite.
@@ -133,7 +125,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
             return;
         }
 
-        var record = IncomingChanges.ParseAndValidate(change, table, now, rows);
+        var record = IncomingChanges.ParseAndValidate(change, table);
         MayUnblockForwardedWrite |= !table.Definition.Homes.IsEmpty;
 
         // With more than two sites, the change may have arrived over another link already. With two, only an echo or a
@@ -158,7 +150,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         _takesReceipt = true;
 
         // The lease of the row, if this change expires it although it was kept alive here; 0 for none.
-        var lease = UsesFirstRules ? 0 : EarlyExpiries.FindLeaseExpiredEarly(local, rows, table, record);
+        var lease = EarlyExpiries.FindLeaseExpiredEarly(local, rows, table, record);
         if (lease > 0)
         {
             leasesToRenew.Add(lease);
@@ -170,6 +162,6 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     /// alike. This page is from its log, and changing the kind to <c>JustLost</c> tells the merge so. The merge then
     /// skips the version if the local row has already replaced it, so that one which was dropped here does not return.
     /// </summary>
-    private SiteChange MarkLostAsFromLog(SiteChange change) =>
-        change.Kind == SiteChangeKind.Lost && !UsesFirstRules ? change with { Kind = SiteChangeKind.JustLost } : change;
+    private static SiteChange MarkLostAsFromLog(SiteChange change) =>
+        change.Kind == SiteChangeKind.Lost ? change with { Kind = SiteChangeKind.JustLost } : change;
 }

@@ -19,7 +19,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// <list type="bullet">
 /// <item>They have a sharing in common: they are the same table, and merge.</item>
 /// <item>One of the two sites has left the other's table: they stay apart.</item>
-/// <item>Only the other is new: this site waits for the other site to record the merge, if that site can.</item>
+/// <item>Only the other is new: this site waits for the other site to record the merge.</item>
 /// <item>The local one is new: they merge, unless <c>TableAdmission</c> finds that deleted rows could return.</item>
 /// <item>Both are established: they are unrelated, and stay apart.</item>
 /// </list>
@@ -82,7 +82,7 @@ internal sealed class LineageTracker(LocalSite local)
             return (blocked, IsJoining: false);
         }
 
-        if (MustWaitForRemoteJoin(localLineage, remoteLineage, site))
+        if (MustWaitForRemoteJoin(localLineage, remoteLineage))
         {
             return (ShareAdvice.OfNewcomer(advertised.Name, site.Name), IsJoining: false);
         }
@@ -193,14 +193,8 @@ internal sealed class LineageTracker(LocalSite local)
     /// each merged with it, their rows would mix through C. So both wait for C, which joins only one of them. That one
     /// then has a sharing in common with C, which ends its wait.
     /// </remarks>
-    private static bool MustWaitForRemoteJoin(TableLineage localLineage, TableLineage remoteLineage, SiteRow site)
-    {
-        var isRemoteJoining = remoteLineage.IsNew && !localLineage.IsNew && !localLineage.IsSameTable(remoteLineage);
-
-        // A site of an older release records no lineage, so the wait for it would never end.
-        var recordsLineage = PageFeatures.Of(site.Format).Lineage;
-        return isRemoteJoining && recordsLineage;
-    }
+    private static bool MustWaitForRemoteJoin(TableLineage localLineage, TableLineage remoteLineage) =>
+        remoteLineage.IsNew && !localLineage.IsNew && !localLineage.IsSameTable(remoteLineage);
 
     /// <summary>
     /// The other site's sharing that this site has copied into its current one, <paramref name="localBase"/>. It is

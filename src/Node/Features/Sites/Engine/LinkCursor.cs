@@ -1,5 +1,3 @@
-using RaftCluster.Node.Core.Identity;
-
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
@@ -84,9 +82,5 @@ internal sealed class LinkCursor(TimeProvider time)
     public void AvoidDeltasIn(PageHead head) => _wholeRowsUntil = (head.Site.Id, Math.Max(head.Next, Next + 1));
 
     /// <summary>Deltas are not requested again for a page that has failed.</summary>
-    public bool AcceptsDeltas(OwnSite self, SiteRow site)
-    {
-        var isRetryingFailedPage = site.Id == _wholeRowsUntil.SiteId && Next < _wholeRowsUntil.Revision;
-        return PageFeatures.Of(self.Format).Deltas && !isRetryingFailedPage;
-    }
+    public bool AcceptsDeltas(SiteRow site) => site.Id != _wholeRowsUntil.SiteId || Next >= _wholeRowsUntil.Revision;
 }

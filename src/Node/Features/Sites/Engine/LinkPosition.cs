@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// reports a different position for the same revision, it has lost that transaction, and has used the revision again.
 /// <para>
 /// Two things tell such transactions apart. The timeline is a random id that each new leader draws for its revisions.
-/// The time serves where that fails: a site below state version 7 has no timelines, and a leader that is rolled back
+/// The time serves where that fails: a stored position may have no timeline, and a leader that is rolled back
 /// together with its memory, as in a snapshot of a virtual machine, stays on the same one.
 /// </para>
 /// </summary>

@@ -21,10 +21,9 @@ internal sealed partial record LocalSite
 
     /// <summary>Writes the failovers, unless they have changed since they were read.</summary>
     public Task StoreAsync(KnownFailovers failovers, CancellationToken stop) =>
-        ProposeAsync((failovers with { ChangedAt = Now }).ToConditionalWrite(), EntryFormats.OfFailovers, stop);
+        ProposeAsync((failovers with { ChangedAt = Now }).ToConditionalWrite(), stop);
 
-    public Task StoreOfferAsync(Operation write, CancellationToken stop) =>
-        ProposeAsync(Transaction.Of(write), EntryFormats.OfHandovers, stop);
+    public Task StoreOfferAsync(Operation write, CancellationToken stop) => ProposeAsync(Transaction.Of(write), stop);
 
     /// <summary>
     /// Stores the definitions that differ, many in each entry, because writes are rejected while homes move. The same
@@ -56,7 +55,7 @@ internal sealed partial record LocalSite
                 from home in move.Table.Definition.Homes
                 where home.Site == self
                 select new TakenHome(self, move.After.Sharing.Base, home.Prefix);
-            var given = Writable.At(Consensus.StateVersion).Handovers ? FindGiven(some, self, failovers) : [];
+            var given = FindGiven(some, self, failovers);
             var hasNotes = taken.Count > 0 || given.Count > 0;
             failovers = failovers with
             {
@@ -70,11 +69,7 @@ internal sealed partial record LocalSite
                 Requires = [.. some.Select(static move => new TableRequirement(move.Table.Name, move.Table.Revision))],
                 Then = [.. some.Select(ToPut), .. hasNotes ? ofFailovers.Then : []],
             };
-            var revision = await ProposeAsync(
-                write,
-                some.Max(static move => SitesDefinition.EntryFormatOf(move.After)),
-                stop
-            );
+            var revision = await ProposeAsync(write, stop);
             failovers = hasNotes ? failovers with { Revision = revision } : failovers;
         }
 
@@ -85,7 +80,7 @@ internal sealed partial record LocalSite
         !move.After.Homes.SequenceEqual(move.Table.Definition.Homes)
         || move.After.Sharing != move.Table.Definition.Sharing;
 
-    private IEnumerable<TakenHome> Gains(HomeMove move, string self) =>
+    private static IEnumerable<TakenHome> Gains(HomeMove move, string self) =>
         move
             .After.Homes.Except(move.Table.Definition.Homes)
             .Where(home => home.Site == self)
@@ -95,7 +90,7 @@ internal sealed partial record LocalSite
                 home.Prefix
             )
             {
-                Turn = Writable.At(Consensus.StateVersion).TakenTurns ? home.Turn : 0,
+                Turn = home.Turn,
             });
 
     /// <summary>A site that was partitioned may learn of its losses only after it has taken the other over.</summary>

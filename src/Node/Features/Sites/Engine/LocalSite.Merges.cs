@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Idempotency;
@@ -23,11 +22,6 @@ namespace RaftCluster.Node.Features.Sites;
 /// </content>
 internal sealed partial record LocalSite
 {
-    /// <summary>
-    /// A site's row lists the tables whose initial copy is complete. A longer list than this moves to a separate row.
-    /// </summary>
-    private const int MaxCopiedTablesInRow = 4;
-
     /// <summary>
     /// For each link, the greatest weight that it has tried to stage since it last applied staged changes. A failed
     /// attempt leaves its chunks in the history, where they use disk space. So the next attempt checks for this much
@@ -71,7 +65,7 @@ internal sealed partial record LocalSite
         Expect.That(site.Revision > 0, "a link writes only a row that it has read");
         (site, staged, changes) = await StageAsync(site, staged, changes, stop);
 
-        (site, var puts) = site.ToPuts(MayStoreCopiedSeparately(site));
+        (site, var puts) = site.ToPuts();
         // The merge finds the staged chunks under this key prefix. An empty one means that there are none.
         var prefix = staged.Count > 0 ? StagedChunks.PrefixOf(site.Name) : [];
 
@@ -91,7 +85,7 @@ internal sealed partial record LocalSite
             ],
             Else: []
         );
-        site = site with { Revision = await ProposeAsync(merge, site.EntryFormat, stop, staged.Weight) };
+        site = site with { Revision = await ProposeAsync(merge, stop, staged.Weight) };
         if (staged.Count > 0)
         {
             _ = _maxTriedWeight.TryRemove(site.Name, out _);
@@ -103,15 +97,10 @@ internal sealed partial record LocalSite
     /// <summary>Records in <see cref="RecentCopies"/> that tables will get rows without receipts.</summary>
     public Task RecordCopyAsync(SiteRow site, IEnumerable<Table> tables, CancellationToken stop)
     {
-        if (!Writable.At(Consensus.StateVersion).MarkedRetries)
-        {
-            return Task.CompletedTask;
-        }
-
         using var rows = Store.Read();
         var names = tables.Select(static table => table.Name).ToList();
         var record = RecentCopies.Record(rows, site.Name, names, Now, OutcomeLimits.KeepForMs);
-        return ProposeAsync(record, EntryFormats.OfMarkedRetries, stop);
+        return ProposeAsync(record, stop);
     }
 
     /// <summary>Stages changes in the store, except for the last ones, which fit into one entry.</summary>
@@ -131,37 +120,11 @@ internal sealed partial record LocalSite
 
             var requiredSpace = Math.Max(staged.Weight, _maxTriedWeight.GetValueOrDefault(site.Name));
             _maxTriedWeight[site.Name] = requiredSpace;
-            site = site with
-            {
-                Revision = await ProposeAsync(stageChunk, EntryFormats.OfSharedTables, stop, requiredSpace),
-            };
+            site = site with { Revision = await ProposeAsync(stageChunk, stop, requiredSpace) };
             changes = changes[StagedChunks.MaxChunkBytes..];
         }
 
         return (site, staged, changes);
-    }
-
-    /// <summary>
-    /// Whether to store the list of copied tables in a separate row. A short list stays in the site's row, so that a
-    /// cluster with few shared tables can be downgraded to the last release.
-    /// </summary>
-    private bool MayStoreCopiedSeparately(SiteRow site)
-    {
-        // Once it has moved out, it never moves back.
-        if (site.IsCopiedApart)
-        {
-            return true;
-        }
-
-        if (site.Copied.Length <= MaxCopiedTablesInRow)
-        {
-            return false;
-        }
-
-        // Nodes of older releases would not find the list in a separate row. This site moves to the second page format
-        // only once all its nodes are upgraded, so that format shows that none of them is left.
-        using var rows = Store.Read();
-        return PageFeatures.Of(OwnSite.Read(rows)?.Format).CopiesApart;
     }
 
     /// <summary>

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
@@ -13,9 +12,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// definitions, and proposes transactions to the Raft log. <c>LocalSite.Merges.cs</c> applies another site's changes.
 /// </summary>
 /// <remarks>
-/// Every log entry names a format, and is proposed only if all members can apply that format. So each write here picks
-/// a format that keeps it from members of releases which would apply it wrongly. A write that does not succeed throws a
-/// <see cref="LinkException"/>, and its caller tries again later.
+/// A write that does not succeed throws a <see cref="LinkException"/>, and its caller tries again later.
 /// </remarks>
 /// <param name="CheckDiskSpace">
 /// Returns why the disks lack space for an encoded transaction and its weight, an estimate of the bytes that applying
@@ -29,9 +26,6 @@ internal sealed partial record LocalSite(
     Func<byte[], long, string?> CheckDiskSpace
 )
 {
-    /// <summary>The format of log entries that only nodes which know the merge rules with deadlines accept.</summary>
-    private const byte FormatOfRulesWithDeadlines = EntryFormats.OfSharedExpiry;
-
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(60);
 
     /// <summary>Whether this leader has received a keep-alive for a lease (by its id) that is still alive.</summary>
@@ -70,18 +64,6 @@ internal sealed partial record LocalSite(
         }
     }
 
-    /// <summary>
-    /// The version of the logic by which this site merges rows (the merge rules): 2 to 4, or null for version 1.
-    /// </summary>
-    public int? MergeRulesVersion
-    {
-        get
-        {
-            using var rows = Store.Read();
-            return OwnSite.Read(rows)?.MergeRulesVersion;
-        }
-    }
-
     public Table? FindTable(string table)
     {
         using var rows = Store.Read();
@@ -112,12 +94,10 @@ internal sealed partial record LocalSite(
         {
             ChangedDefaults = definition.IsFree ? [] : ChangedDefaults.After(before, definition),
             IsEnsured = known is { Definition.IsEnsured: true },
-            FormerColumns = Writable.At(Consensus.StateVersion).EnsuredTables
-                ? FormerColumn.WithOmissionsOf(
-                    definition,
-                    FormerColumn.After(before, definition, Store.Applied.Revision, named: null)
-                )
-                : [],
+            FormerColumns = FormerColumn.WithOmissionsOf(
+                definition,
+                FormerColumn.After(before, definition, Store.Applied.Revision, named: null)
+            ),
         };
         var put = new Operation.Put(
             SystemTables.Tables,
@@ -131,12 +111,12 @@ internal sealed partial record LocalSite(
         var ofIndexes = AdoptedIndexes.Adapt(this, known, definition, stop);
         var define = new Transaction(Requires: [unchanged], If: [], Then: [put, .. ofIndexes], Else: []);
         var rebuilds = AdoptedIndexes.FindOutdated(this, known, definition);
-        _ = await ProposeAsync(define, SitesDefinition.EntryFormatOf(definition), stop);
+        _ = await ProposeAsync(define, stop);
 
         // An index takes its id from its transaction's revision, so each needs its own.
         foreach (var rebuild in rebuilds)
         {
-            _ = await ProposeAsync(Transaction.Of([rebuild]), EntryFormats.OfIndexes, stop);
+            _ = await ProposeAsync(Transaction.Of([rebuild]), stop);
         }
 
         return FindTable(table);
@@ -160,61 +140,17 @@ internal sealed partial record LocalSite(
                 ],
             };
 
-    /// <summary>Writes a transaction, in the oldest entry format that has shared tables.</summary>
+    /// <summary>Commits a transaction.</summary>
+    /// <param name="weight">An estimate of the disk space that applying it needs; 0 without one.</param>
     /// <returns>The revision afterwards.</returns>
     /// <exception cref="LinkException">It was not written, or may not have been.</exception>
-    public Task<long> ProposeAsync(Transaction transaction, CancellationToken stop) =>
-        ProposeAsync(transaction, EntryFormats.OfSharedTables, stop);
-
-    /// <summary>
-    /// Proposes a transaction that changes this site's <see cref="OwnSite.Origin"/>, in the entry format that this
-    /// requires.
-    /// </summary>
-    public Task WriteOriginAsync(Transaction transaction, CancellationToken stop) =>
-        ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
-
-    /// <summary>
-    /// Proposes a transaction that may remove unused writer ids from rows' version vectors, in the entry format that
-    /// this requires.
-    /// </summary>
-    public Task FoldOriginsAsync(Transaction transaction, CancellationToken stop) =>
-        ProposeAsync(transaction, EntryFormats.OfFoldedOrigins, stop);
-
-    /// <summary>
-    /// Switches this site to a later version of the merge rules. The entry has the format that introduced that version,
-    /// so that nodes which don't know those rules can't apply it. The versions have the same numbers as the page
-    /// formats, so the constants of those serve here.
-    /// </summary>
-    public Task AdoptRulesAsync(int rules, CancellationToken stop)
+    public async Task<long> ProposeAsync(Transaction transaction, CancellationToken stop, long weight = 0)
     {
-        using var rows = Store.Read();
-        var format = rules switch
-        {
-            PageFormats.Second => FormatOfRulesWithDeadlines,
-            PageFormats.Third => EntryFormats.OfHeldVersions,
-            _ => EntryFormats.OfFoldedOrigins,
-        };
-        return ProposeAsync(
-            (OwnSite.Read(rows)! with { MergeRulesVersion = rules }).ToConditionalWrite(rows),
-            format,
-            stop
-        );
-    }
-
-    private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)
-    {
-        var encoded = EntryCodec.EncodeTransactionWithFormat(RaiseForMergeRules(format), transaction);
+        var encoded = EntryCodec.EncodeTransaction(transaction);
         ThrowIfDiskLacksSpace(transaction, encoded, weight);
         using var limit = new TimeLimit(_proposalTimeout, Time, stop);
         return RevisionOrThrow(await Consensus.ProposeAsync(encoded, Durability.Quorum, limit.Token));
     }
-
-    /// <summary>
-    /// Once this site has left version 1 of the merge rules, nodes that know only that version would merge differently.
-    /// So every entry then gets a format that they can't apply.
-    /// </summary>
-    private byte RaiseForMergeRules(byte format) =>
-        MergeRulesVersion is null ? format : Math.Max(format, FormatOfRulesWithDeadlines);
 
     /// <summary>
     /// Only changes of rows are checked. An entry that only stores a position or a name needs almost no space. It must
@@ -238,10 +174,6 @@ internal sealed partial record LocalSite(
             Proposal.Done => throw new LinkException(
                 LinkReason.Starting,
                 "the site or a table was changed concurrently in this cluster"
-            ),
-            Proposal.TooNew => throw new LinkException(
-                LinkReason.Version,
-                "not all nodes here run a version with shared tables: 'raftctl status' shows their versions"
             ),
             Proposal.NoSpace tight => throw new LinkException(
                 LinkReason.Here,

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Core.Consistency;
-using RaftCluster.Node.Core.Identity;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
@@ -40,7 +39,6 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
     /// <param name="deltas">Expands the page's deltas; null if it was requested with whole rows.</param>
     /// <returns>How many transactions the page had.</returns>
     public async Task<int> ApplyAsync(
-        OwnSite self,
         SiteRow site,
         SitePage page,
         PageBody body,
@@ -50,7 +48,7 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
     )
     {
         var head = page.Head;
-        var incoming = new IncomingPage(local, self, followed, deltas);
+        var incoming = new IncomingPage(local, followed, deltas);
         Expect.That(head.Site.Id == site.Id, "a position counts only under the id that gave it");
         Expect.That(!site.IsSuspended, "a suspended link applies no page");
         await incoming.AddAsync(page.Changes, stop);
@@ -121,7 +119,7 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
             Position = head.Next - 1,
             // Identifies the transaction at that position, to detect a rollback of the other site.
             Mark = head.Last,
-            Run = RunOf(head),
+            Run = head.Site.Run,
             Confirmed = head.Confirmed,
             Copied = [.. copied],
             Relayed = RelayedAfter(site, head),
@@ -140,15 +138,13 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
     /// Whether a head has news that is needed once the link has failed: a run for <see cref="SiteClaims"/>, or the
     /// confirmation of a change for <see cref="RivalDefinitions"/>.
     /// </summary>
-    private bool HasEvidence(SiteRow site, PageHead head, List<LinkedTable> followed) =>
-        RunOf(head) != site.Run
+    private static bool HasEvidence(SiteRow site, PageHead head, List<LinkedTable> followed) =>
+        head.Site.Run != site.Run
         || followed.Exists(table =>
             table.Local is { Definition.Sharing.OwnChange: not null, Revision: var revision }
             && revision > site.Confirmed
             && revision <= head.Confirmed
         );
-
-    private ulong? RunOf(PageHead head) => Writable.At(local.Consensus.StateVersion).Handovers ? head.Site.Run : null;
 
     /// <summary>Whether a page is worth a log entry.</summary>
     private bool ShouldStorePage(SiteRow site, PageHead head, IncomingPage incoming, bool hasPassedWrites)

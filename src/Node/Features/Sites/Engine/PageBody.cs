@@ -29,11 +29,9 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
 
     /// <summary>Reads only the head, so that the link can act on it while the changes are on their way.</summary>
     /// <param name="response">The response, which it disposes.</param>
-    /// <param name="format">The newest page format that this site accepts.</param>
     /// <param name="idleTimeout">How long the connection may be idle.</param>
     public async Task<SitePage> ReadHeadAsync(
         HttpResponseMessage response,
-        byte format,
         TimeSpan idleTimeout,
         CancellationToken stop
     )
@@ -47,7 +45,7 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
         // The first bytes have the head's length.
         await FillAsync(SitePage.StartOfChanges([]), stop);
         await FillAsync(SitePage.StartOfChanges(_bytes.WrittenSpan), stop);
-        return SitePage.Read(_bytes.WrittenMemory, format) with { Changes = default };
+        return SitePage.Read(_bytes.WrittenMemory) with { Changes = default };
     }
 
     /// <summary>Reads the changes that follow the head.</summary>

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// B, then <c>Revision</c> and <c>Next</c> are revisions of B, and <c>Confirmed</c> is the revision of A up to which B
 /// has applied the changes.
 /// </summary>
-/// <param name="Site">Its name, its ids, and the newest page format that it accepts.</param>
+/// <param name="Site">Its name, its ids, and its page format.</param>
 /// <param name="Clock">Its clock, in microseconds since 1970.</param>
 /// <param name="Time">The time of its log: none of its later writes has an earlier stamp.</param>
 /// <param name="Revision">Its newest revision.</param>
@@ -62,9 +62,9 @@ internal sealed record PageHead(
 
     /// <summary>
     /// Whether the request carried an id that the requesting site had already replaced, which shows that it was rolled
-    /// back. Null from a site before 0.4.0, which neither reports this nor reacts to it.
+    /// back.
     /// </summary>
-    public bool? IsIdRetired { get; init; }
+    public bool IsIdRetired { get; init; }
 
     /// <summary>
     /// The restarts of sites that it knows of (<see cref="KnownReturns"/>); null for none, or if the requesting link
@@ -81,7 +81,7 @@ internal sealed record PageHead(
     /// <summary>The homes that it had taken from the requesting site; null unless it is ready to fail back.</summary>
     public ImmutableArray<TakenHome>? Taken { get; init; }
 
-    /// <summary>How well it can serve clients. A site below state version 10 always appears to be current.</summary>
+    /// <summary>How well it can serve clients.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public SiteStanding Standing { get; init; }
 
@@ -134,7 +134,7 @@ internal sealed record PageHead(
     /// <summary>
     /// The tables that it shares only with other sites than the requesting one. When a table disappears from
     /// <see cref="Tables"/>, this tells why. If the table is here, the requesting site was removed from it. If not, the
-    /// responding site has left it. Null from a site of version 0.2.0, which does not report them.
+    /// responding site has left it.
     /// </summary>
     [JsonPropertyName("without")]
     public ImmutableArray<OtherSharing>? SharedWithOthersOnly { get; init; }

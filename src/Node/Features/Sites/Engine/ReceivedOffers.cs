@@ -25,11 +25,7 @@ internal static class ReceivedOffers
     public static async Task StoreAsync(LocalSite local, SiteRow site, PageHead head, CancellationToken stop)
     {
         var isFromLaggingNode = head.Site.Id == site.Id && head.Revision < site.Position;
-        if (
-            !isFromLaggingNode
-            && Writable.At(local.Consensus.StateVersion).Handovers
-            && WriteFor(local, site, head) is { } write
-        )
+        if (!isFromLaggingNode && WriteFor(local, site, head) is { } write)
         {
             await local.StoreOfferAsync(write, stop);
         }

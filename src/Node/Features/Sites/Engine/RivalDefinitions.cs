@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// <summary>
 /// After a forced failover, two sites may both have changed a table's definition as its owner. The higher edition wins.
 /// This class finds when the active site must raise its edition for that, and reports the definition that loses.
-/// From state version 10 on at all sites, that concerns only the first site: see <see cref="UnitedDefinitions"/>.
+/// Once all its sites have responded, that concerns only the first site: see <see cref="UnitedDefinitions"/>.
 /// </summary>
 internal sealed partial class RivalDefinitions(LocalSite local, ILogger log)
 {
@@ -113,7 +113,7 @@ internal sealed partial class RivalDefinitions(LocalSite local, ILogger log)
     private async Task WarnAsync(SiteRow site, CancellationToken stop)
     {
         var hasWarned = local.Now - site.OverruledTime < WarningInterval;
-        if (!hasWarned && Writable.At(local.Consensus.StateVersion).Handovers)
+        if (!hasWarned)
         {
             _ = await local.StoreRowAsync(site with { OverruledTime = local.Now }, stop);
             throw new LinkException(LinkReason.Starting, "a warning has just been stored");

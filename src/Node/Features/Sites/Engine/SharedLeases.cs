@@ -68,14 +68,13 @@ internal static class SharedLeases
 
     /// <summary>
     /// Whether skipping another site's changes may lose a write that has expired there. That needs a shared row with a
-    /// deadline, and a site of an older release, whose copies lack <see cref="ExpiredValues"/>.
+    /// deadline, and an outdated site, which has stored no <see cref="ExpiredValues"/>.
     /// </summary>
     public static bool MayMissExpiredWrites(LocalSite local)
     {
         using var rows = local.Store.Read();
         var sites = local.Definitions.Shared(rows).SelectMany(static table => table.Definition.Sites);
-        return !PageFeatures.Of(PageFormats.OfAll(rows, sites.Distinct())).LateErasure
-            && ExpiryLeases.WithReplicatedDeadline(rows).Any();
+        return !SiteFormat.IsReportedByAll(rows, sites.Distinct()) && ExpiryLeases.WithReplicatedDeadline(rows).Any();
     }
 
     /// <summary>Whether a row of a table is on a lease that a client has created here.</summary>
@@ -95,8 +94,7 @@ internal static class SharedLeases
     {
         var revision = rows.Position.Revision;
 
-        // MergeRulesVersion is null while the site merges rows like the oldest release, which replicates no deadlines.
-        if (OwnSite.Read(rows)?.MergeRulesVersion is null)
+        if (OwnSite.Read(rows) is null)
         {
             return false;
         }

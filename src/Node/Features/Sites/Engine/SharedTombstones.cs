@@ -66,7 +66,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
                 // The requirement makes the transaction fail if the table's definition has changed meanwhile.
                 var transaction = new Transaction([table.Requirement!.Value], If: [], Then: [forget], Else: []);
-                await (limit.Folds ? local.FoldOriginsAsync(transaction, stop) : local.ProposeAsync(transaction, stop));
+                _ = await local.ProposeAsync(transaction, stop);
             }
 
             stop.ThrowIfCancellationRequested();
@@ -87,26 +87,22 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 #if CHAOS
             if (Mutant.Is(SiteMutants.ForgetDeletesEarly))
             {
-                found.Add((table, new SweepLimit(rows.Position.Revision, long.MaxValue, Forgets: true, Folds: false)));
+                found.Add((table, new SweepLimit(rows.Position.Revision, long.MaxValue)));
                 continue;
             }
 
 #endif
-            if (heads.TrueForAll(head => head is not null && FollowsCurrentSharing(head, table)))
+            if (
+                heads.TrueForAll(head => head is not null && FollowsCurrentSharing(head, table))
+                && SiteFormat.IsReportedByAll(rows, table.Definition.Sites)
+            )
             {
                 // In a head, Confirmed is the last revision of this site that the other has applied. Time is the time
                 // of that site's log: it stamps no later write before it. The same holds for this site's own log.
                 var confirmedByAll = heads.Min(static head => head!.Confirmed);
                 var completeBefore = Math.Min(rows.Position.Time, heads.Min(static head => head!.Time));
 
-                // This site needs the merge rules that fold, and every site the page format for folded records.
-                var ofAll = PageFeatures.Of(PageFormats.OfAll(rows, table.Definition.Sites));
-                var folds = PageFeatures.Of(self?.MergeRulesVersion).FoldedOrigins && ofAll.FoldedOrigins;
-#if CHAOS
-                folds &= !Mutant.Is(SiteMutants.KeepEndedOrigins);
-#endif
-                var forgets = table.Definition.Conflicts != ConflictRule.Merge || ofAll.LateErasure;
-                found.Add((table, new SweepLimit(confirmedByAll, completeBefore, forgets, folds)));
+                found.Add((table, new SweepLimit(confirmedByAll, completeBefore)));
             }
         }
 
@@ -149,7 +145,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 new SiteChange(SiteChangeKind.Erase, table.Name, erase.ToArray()).WriteTo(changes);
                 bytes += row.Value.Length;
             }
-            else if (limit.Folds && FindFoldable(rows, row, record, limit) is { Origins.IsEmpty: false } ended)
+            else if (FindFoldable(rows, row, record, limit) is { Origins.IsEmpty: false } ended)
             {
                 // A change always carries a record. This one has only the row's key, and the origins to fold.
                 var fold = new SharedRecord(record.Key, RowVersions.Of(ended, versions: []));
@@ -163,8 +159,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
     /// <summary>Whether a record is a tombstone that all sites have, and no earlier write can still arrive.</summary>
     private static bool IsForgettable(Row row, SharedRecord record, SweepLimit limit) =>
-        limit.Forgets
-        && row.Revision <= limit.ConfirmedByAll
+        row.Revision <= limit.ConfirmedByAll
         && record.IsDeleted
         && SharedRows.LatestTimeIn(record.Versions.Seen) < limit.CompleteBefore;
 
@@ -174,6 +169,12 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     /// </summary>
     private static VersionVector FindFoldable(IRowReader rows, Row row, SharedRecord record, SweepLimit limit)
     {
+#if CHAOS
+        if (Mutant.Is(SiteMutants.KeepEndedOrigins) || Mutant.Is(SiteMutants.ForgetDeletesEarly))
+        {
+            return VersionVector.Empty;
+        }
+#endif
         var ended = EndedOrigins.In(record);
         if (!ended.Origins.IsEmpty && row.Revision > limit.ConfirmedByAll)
         {
@@ -214,7 +215,5 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     /// <param name="CompleteBefore">
     /// The time, in microseconds since 1970, before which all their writes are here.
     /// </param>
-    /// <param name="Forgets">False if it merges by columns, and an older site needs its tombstones.</param>
-    /// <param name="Folds">Whether all its sites can merge records that lack their folded origins.</param>
-    private readonly record struct SweepLimit(long ConfirmedByAll, long CompleteBefore, bool Forgets, bool Folds);
+    private readonly record struct SweepLimit(long ConfirmedByAll, long CompleteBefore);
 }

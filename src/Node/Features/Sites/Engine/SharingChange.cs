@@ -92,15 +92,6 @@ internal static class SharingChange
             );
         }
 
-        if (!isForced && FindOlderSite(rows, after, self) is { } older)
-        {
-            return new ValidationError(
-                "columns",
-                $"need state version {after.StateVersionOfColumns} at every site: upgrade {older}, and run "
-                    + "'raftctl upgrade finish' there"
-            );
-        }
-
         var failovers = KnownFailovers.Read(rows);
         if (KeepHomesFromStandbys(failovers, before, isForced, ref after) is { } standbyError)
         {
@@ -156,14 +147,6 @@ internal static class SharingChange
 
         return null;
     }
-
-    /// <summary>A site that is too old for the columns' types. One that has never responded (id 0) passes.</summary>
-    private static string? FindOlderSite(IRowReader rows, TableDefinition definition, string self) =>
-        definition.Sites.FirstOrDefault(site =>
-            site != self
-            && SiteRow.Read(rows, site) is { Id: not 0 } other
-            && other.Format < PageFormats.OfNode(definition.StateVersionOfColumns)
-        );
 
     /// <summary>
     /// Rejects the end of a sharing that would leave rows at the other sites which only this site can expire or write.
@@ -225,7 +208,7 @@ internal static class SharingChange
 
     /// <summary>
     /// Changes a table that stays shared. Only its owner may do that, unless the change is forced, or only widens a
-    /// table whose sites all merge concurrent changes (<see cref="SharingEditions.AllUnite"/>).
+    /// table whose sites all merge concurrent changes (<see cref="SiteFormat.IsReportedByAll"/>).
     /// </summary>
     private static ValidationError? ContinueSharing(
         IRowReader rows,
@@ -286,7 +269,7 @@ internal static class SharingChange
         bool isEnsure
     )
     {
-        var unites = SharingEditions.AllUnite(rows, after.Sites);
+        var unites = SiteFormat.IsReportedByAll(rows, after.Sites);
         var keepsSites = before.Sites.SequenceEqual(after.Sites);
         if (!(unites && keepsSites && DefinitionChanges.OnlyWidens(before, after, mayRaiseQuotas: isEnsure)))
         {
@@ -309,7 +292,7 @@ internal static class SharingChange
                 ? $"names {first} first, so that site owns the table's definition: change it there, and the others "
                     + $"follow. If that site is lost, run 'raftctl site failover {first} --force' first. Other sites "
                     + "can only add and widen columns, and raise quotas with ensure"
-                    + (unites ? "" : ", once all have state version 10")
+                    + (unites ? "" : ", once all have responded to this site and are upgraded")
                 : $"names {first} first, which has failed over: change the table at {owner}"
         );
 }

@@ -24,11 +24,14 @@ internal static class SharingEditions
     public static bool Overrules(TableDefinition later, TableDefinition earlier) =>
         (later.Sharing.Edition - earlier.Sharing.Edition) % StepPastLostOwner > StepPastLostOwner / 2;
 
-    /// <summary>The edition after a change. If all sites unite changes, only a new list of sites raises it.</summary>
+    /// <summary>
+    /// The edition after a change. Once all sites have reported their format, they unite concurrent changes by the
+    /// records in <see cref="DefinitionChanges"/>, and only a new list of sites raises it.
+    /// </summary>
     public static long Next(IRowReader rows, KnownFailovers failovers, TableDefinition before, TableDefinition after)
     {
         var step = failovers.OfStandby(before.Sites[0], before) is { IsForced: true } ? StepPastLostOwner : 1;
-        var needsEdition = !before.Sites.SequenceEqual(after.Sites) || !AllUnite(rows, after.Sites);
+        var needsEdition = !before.Sites.SequenceEqual(after.Sites) || !SiteFormat.IsReportedByAll(rows, after.Sites);
         return before.Sharing.Edition + (needsEdition ? step : 0);
     }
 
@@ -53,13 +56,6 @@ internal static class SharingEditions
         return after with { Sharing = after.Sharing with { OwnChange = change } };
     }
 
-    /// <summary>
-    /// Whether all these sites "unite" concurrent changes of a definition: they merge them by the records in
-    /// <see cref="DefinitionChanges"/>, where older releases take the whole definition with the higher edition.
-    /// </summary>
-    public static bool AllUnite(IRowReader rows, IEnumerable<string> sites) =>
-        PageFeatures.Of(PageFormats.OfAll(rows, sites)).UnitedDefinitions;
-
     /// <summary>Once a table has recorded changes, it records all, or an earlier one would win over this one.</summary>
     /// <param name="requestedSites">The sites in the request's order, which a forced change may have altered.</param>
     public static string? RecordChanges(
@@ -71,14 +67,19 @@ internal static class SharingEditions
     )
     {
         var changes = before.Sharing.Changes;
-        if (!SitesDefinition.IsSameShape(before, after) && (changes is not null || AllUnite(rows, after.Sites)))
+        if (
+            !SitesDefinition.IsSameShape(before, after)
+            && (changes is not null || SiteFormat.IsReportedByAll(rows, after.Sites))
+        )
         {
             changes = DefinitionChanges.Of(before).Record(before, after, selfId).ToText();
         }
 
-        // A new site has yet to report its release, and has made no concurrent change.
+        // A new site has yet to respond, and has made no concurrent change.
         var staying = before.Sites.Intersect(after.Sites);
-        return !before.Sites.SequenceEqual(requestedSites) && (changes is not null || AllUnite(rows, staying))
+        return
+            !before.Sites.SequenceEqual(requestedSites)
+            && (changes is not null || SiteFormat.IsReportedByAll(rows, staying))
             ? DefinitionChanges.Parse(changes).RecordSites(before.Sites, after.Sites, selfId).ToText()
             : changes;
     }

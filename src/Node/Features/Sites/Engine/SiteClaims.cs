@@ -66,8 +66,8 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, bool isStri
     /// <param name="run">The sender's <see cref="OwnSite.Run"/>; null if it has sent none.</param>
     public ClaimVerdict Judge(SiteRow site, TimelinePosition claim, ulong? run = null)
     {
-        // Timeline 0 means no claim, as from an older release. Mark is the last position that this site has pulled from
-        // the registered addresses, so its timeline is known to be that of the real site.
+        // Timeline 0 means no claim. Mark is the last position that this site has pulled from the registered addresses,
+        // so its timeline is known to be that of the real site.
         if (claim.Timeline == 0 || claim.Timeline == site.Mark?.Timeline)
         {
             return ClaimVerdict.Accepted;

@@ -109,12 +109,11 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
                 $"/v1/sites/{self.Name}/changes?id={SiteIds.Text(self.Id)}&lineage={SiteIds.Text(self.FirstId)}&{query}"
             )
         );
-        // The newest page format that this site accepts, and the id of the cached list of the other site's tables (0
-        // for none), go into this header, because older sites reject a query parameter that they don't know.
+        // This has the page format, and the id of the cached list of the other site's tables (0 for none).
         var cachedList = _tableLists.LastListOf(site);
         request.Headers.TryAddWithoutValidation(
             "Accept",
-            $"{SitePage.ContentType}; format={self.Format}; list={SiteIds.Text(cachedList?.Id ?? 0)}"
+            $"{SitePage.ContentType}; format={SiteFormat.Current}; list={SiteIds.Text(cachedList?.Id ?? 0)}"
                 + (options.Deltas ? "; deltas=1" : "")
                 + (options.Echo ? "; echo=1" : "")
                 + (options.Claim.Timeline != 0 ? $"; at={SiteIds.TextOfClaim(options.Claim)}" : "")
@@ -132,7 +131,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
             );
         }
 
-        var page = await body.ReadHeadAsync(response, self.Format, idleTimeout, stop);
+        var page = await body.ReadHeadAsync(response, idleTimeout, stop);
         // The head may list only the tables that differ from the cached list.
         return page with { Head = _tableLists.FromDelta(site, cachedList, page.Head) };
     }

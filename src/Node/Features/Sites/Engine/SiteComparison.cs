@@ -150,20 +150,9 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     )
     {
         var query = TableTransfer.QueryOf(table.Name, site.Position, _bookmark);
-        if (SendsHashes(site))
-        {
-            var digest = await fetch($"{query}&digest=true");
-            if (CountIfSame(self, site, table, digest.Head) is { } count)
-            {
-                return (digest, count);
-            }
-        }
-
-        return (await fetch(query), null);
+        var digest = await fetch($"{query}&digest=true");
+        return CountIfSame(self, site, table, digest.Head) is { } count ? (digest, count) : (await fetch(query), null);
     }
-
-    /// <summary>A site of an older release, with the first page format, always sends the rows themselves.</summary>
-    private static bool SendsHashes(SiteRow site) => PageFeatures.Of(site.Format).Comparisons;
 
     private async ValueTask FinishTableAsync(SiteRow site, Table table, CancellationToken stop)
     {
@@ -187,10 +176,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     private int? CountIfSame(OwnSite self, SiteRow site, Table table, PageHead remoteHead)
     {
         using var rows = local.Store.Read();
-        var builder = new SitePageBuilder(rows, local.Definitions, self, site, site.Id, local.Consensus.Clock)
-        {
-            Format = site.Format,
-        };
+        var builder = new SitePageBuilder(rows, local.Definitions, self, site, site.Id, local.Consensus.Clock);
         // The page is null if the table is no longer shared with that site.
         if (builder.ReadTablePage(table.Name, rows.Position.Revision, _bookmark, withLost: false) is not { } localPage)
         {
@@ -245,14 +231,14 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
                 continue;
             }
 
-            var record = IncomingChanges.ParseAndValidateCopied(change, table, local.Now, rows);
+            var record = IncomingChanges.ParseAndValidateCopied(change, table);
             rowCount++;
             if (!IncomingChanges.IsNew(rows, table, change.Kind, record))
             {
                 continue;
             }
 
-            // Older releases sent no deadlines. So a row that lacks only its deadline is repaired, but not reported.
+            // Pages of format 1 had no deadlines. So a row that lacks only its deadline is repaired, but not reported.
             if (!IncomingChanges.LacksOnlyDeadline(rows, table, record))
             {
                 differences.Add(record);

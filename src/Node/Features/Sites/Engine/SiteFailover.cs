@@ -36,7 +36,7 @@ internal sealed record SiteFailover(string Site, string To, long Turn, FailoverP
 internal sealed record TakenHome(string From, ulong Base, string Prefix)
 {
     /// <summary>
-    /// The home's turn when this site first took it; 0 below state version 10. Taking it again gives the same home, so
+    /// The home's turn when this site first took it; 0 if none was stored. Taking it again gives the same home, so
     /// this does not count for equality.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]

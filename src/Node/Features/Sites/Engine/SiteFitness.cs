@@ -39,7 +39,6 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
         var standing = Evaluate(rows).Standing;
         var isDue =
             standing != StandingRow.Read(rows)
-            && Writable.At(local.Consensus.StateVersion).Standings
             && SiteRow
                 .ReadAll(rows)
                 .Others.All(site => local.Time.GetElapsedTime(LinkTo(site).StartedAt) >= _linkStartTime);

@@ -6,8 +6,8 @@ namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
 /// Keeps the row <see cref="OwnSite"/> up to date, which says who this cluster is among the sites that share tables. On
-/// the leader, <c>SiteLeader</c> polls it for two things: an id for a new or restored site, and the newest format of
-/// pages (replication responses) that the cluster accepts after an upgrade.
+/// the leader, <c>SiteLeader</c> polls it for two things: an id for a new or restored site, and its migration after
+/// an upgrade.
 /// </summary>
 /// <remarks>
 /// A restored site has lost its latest writes, and will use their revision numbers again. Its new id tells the other
@@ -19,10 +19,14 @@ internal sealed class SiteIdentity
     private readonly TaskCompletionSource _assigned = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly LocalSite _local;
     private readonly NodeOptions _options;
+    private readonly Func<IRowReader, Transaction?> _findMigration;
 
-    public SiteIdentity(LocalSite local, NodeOptions options)
+    /// <summary>The last revision at which no migration was due.</summary>
+    private long _migratedAt = -1;
+
+    public SiteIdentity(LocalSite local, NodeOptions options, Func<IRowReader, Transaction?> findMigration)
     {
-        (_local, _options) = (local, options);
+        (_local, _options, _findMigration) = (local, options, findMigration);
         if (FindNewIdentity() is null)
         {
             _assigned.SetResult();
@@ -48,23 +52,48 @@ internal sealed class SiteIdentity
         }
     }
 
+    /// <summary>
+    /// Whether the site's row has the current format and merge rules. It can turn false again, because a leader of
+    /// 0.8.0 names a site without them. Every write asks, so the row is read only after a site's row has changed.
+    /// </summary>
+    public bool IsMigrated
+    {
+        get
+        {
+            if (Volatile.Read(ref _migratedAt) >= _local.Store.SiteRevisions.Links)
+            {
+                return true;
+            }
+
+            using var rows = _local.Store.Read();
+            if (_findMigration(rows) is not null)
+            {
+                return false;
+            }
+
+            Volatile.Write(ref _migratedAt, rows.Position.Revision);
+            return true;
+        }
+    }
+
+    /// <summary>Stores the current format and merge rules if the site's row lacks them.</summary>
+    public Task MigrateAsync(CancellationToken leadershipEnded)
+    {
+        using var rows = _local.Store.Read();
+        return _findMigration(rows) is { } migration
+            ? _local.ProposeAsync(migration, leadershipEnded)
+            : Task.CompletedTask;
+    }
+
     /// <summary>Gives a new or restored site its id. The leader calls it at every poll.</summary>
     public async Task EnsureAsync(CancellationToken leadershipEnded)
     {
-        try
+        if (FindNewIdentity() is { } identityUpdate)
         {
-            if (FindNewIdentity() is { } identityUpdate)
-            {
-                // Clients may write as soon as the new id is stored. So first block writes to the rows that only this
-                // site may write (whose home it is), because a restored site may lack their latest versions.
-                await HomeManager.BlockWritesAsync(_local, leadershipEnded);
-                _ = await _local.ProposeAsync(identityUpdate, leadershipEnded);
-            }
-        }
-        catch (LinkException fault) when (fault.Reason == LinkReason.Version)
-        {
-            // The proposal was rejected, because some members are too old for shared tables. So no table is shared, and
-            // writes need not wait for an id.
+            // Clients may write as soon as the new id is stored. So first block writes to the rows that only this
+            // site may write (whose home it is), because a restored site may lack their latest versions.
+            await HomeManager.BlockWritesAsync(_local, leadershipEnded);
+            _ = await _local.ProposeAsync(identityUpdate, leadershipEnded);
         }
 
         _ = _assigned.TrySetResult();
@@ -89,7 +118,7 @@ internal sealed class SiteIdentity
         // A new cluster may take the name of a lost one, and then receives that one's writes from the other sites. With
         // --skip-replaced-events, subscriptions skip those from before namedTime. A restore keeps the stored time.
         var namedTime = _options.SkipsReplacedEvents ? _local.Now : (long?)null;
-        var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self, namedTime));
+        var identity = SiteFormat.Adopt(OwnSite.For(name, _options.ClusterId, known: self, namedTime));
         var identityUpdate = identity.ToConditionalWrite(rows);
         return identityUpdate with { Then = [.. identityUpdate.Then, .. SuspendLinksIfRestored(rows, self)] };
     }
@@ -110,27 +139,4 @@ internal sealed class SiteIdentity
             stored is { HasStrandedWrites: false } && SiteReplacement.IsConfirmed(_options.Data, _options.ClusterId);
         return sitesToUpdate.Select(site => (site with { IsSuspended = !isReplacement }).ToPut());
     }
-
-    /// <summary>
-    /// The transaction that records which page format this site accepts; null if its row is up to date. The leader
-    /// calls this at every poll while it knows another site.
-    /// </summary>
-    public Transaction? FindNewFormat()
-    {
-        using var rows = _local.Store.Read();
-        if (OwnSite.Read(rows) is not { } self)
-        {
-            return null;
-        }
-
-        var configured = WithFormat(self);
-        return configured == self ? null : configured.ToConditionalWrite(rows);
-    }
-
-    /// <summary>
-    /// Sets the newest page format that the cluster's state version allows. Other sites send no newer pages than that.
-    /// On a follower it changes nothing, because only the leader stores the identity.
-    /// </summary>
-    private OwnSite WithFormat(OwnSite self) =>
-        _local.Consensus.LedTerm != 0 ? self with { Format = PageFormats.OfNode(_local.Consensus.StateVersion) } : self;
 }

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Identity;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Sites;
@@ -33,7 +34,7 @@ internal sealed class SiteLeader(
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>The poll interval while writes wait for the other sites after a start.</summary>
+    /// <summary>The poll interval while writes wait for the other sites after a start, or for the migration.</summary>
     private static readonly TimeSpan _startPollInterval = TimeSpan.FromMilliseconds(25);
 
     private readonly HomeManager _homes = new(local, links.StateOf);
@@ -105,12 +106,21 @@ internal sealed class SiteLeader(
 
     private async Task ReconcileAsync(LocalSite leading, CancellationToken leadershipEnded)
     {
+        // The cluster takes no write before its leader has raised the state version to the floor.
+        if (leading.Consensus.StateVersion < EntryFormats.Floor)
+        {
+            return;
+        }
+
         // A new or restored site gets its id.
         await identity.EnsureAsync(leadershipEnded);
 
         // The first leader after a restart of all nodes switches to a spare origin (a temporary writer id), in case the
         // disks were rolled back.
         await origin.AcquireAsync(leadershipEnded);
+
+        // This must follow the choice of the origin: a write of the site's own row counts as evidence of that choice.
+        await identity.MigrateAsync(leadershipEnded);
         await ReconcileLinksAsync(leading, leadershipEnded);
 
         // After a restore or a rollback, this site blocks writes to the rows whose home it is, because other sites may
@@ -138,19 +148,13 @@ internal sealed class SiteLeader(
 
         await links.StopObsoleteAsync(ownId, sites);
 
-        // After an upgrade, store the newer page format that this site accepts. The links report it to the other sites.
-        if (sites.Length > 0 && identity.FindNewFormat() is { } formatUpdate)
-        {
-            _ = await leading.ProposeAsync(formatUpdate, leadershipEnded);
-        }
-
         links.StartMissing(sites, leading, leadershipEnded);
     }
 
     /// <summary>Waits for <see cref="Wake"/>, but at most one poll interval.</summary>
     private async Task WaitForWakeAsync(CancellationToken leadershipEnded)
     {
-        var interval = origin.IsWaitingForSites ? _startPollInterval : _pollInterval;
+        var interval = origin.IsWaitingForSites || !identity.IsMigrated ? _startPollInterval : _pollInterval;
         using var limit = new TimeLimit(interval, local.Time, leadershipEnded);
         await _wake.WaitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 

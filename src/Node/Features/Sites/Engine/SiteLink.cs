@@ -116,7 +116,7 @@ internal sealed class SiteLink
         // 1. Fetch the head and the first changes. A page can be larger than memory, so "body" streams the rest.
         var query = QueryOfNextPage();
         using var body = new PageBody(StagedChunks.MaxChunkBytes, _local.Time);
-        var deltas = _cursor.AcceptsDeltas(self, site) ? new DeltaExpander() : null;
+        var deltas = _cursor.AcceptsDeltas(site) ? new DeltaExpander() : null;
         var options = new PageOptions(Deltas: deltas is not null, _cursor.NeedsEcho, _local.Position);
         var page = await _fetcher.GetPageAsync(self, site, query, options, body, stop);
         var head = page.Head;
@@ -169,7 +169,7 @@ internal sealed class SiteLink
         int transactionCount;
         try
         {
-            transactionCount = await _pages.ApplyAsync(self, site, page, body, followed, deltas, stop);
+            transactionCount = await _pages.ApplyAsync(site, page, body, followed, deltas, stop);
         }
         catch when (deltas is { HasSeenDelta: true })
         {

@@ -20,17 +20,11 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
     /// <summary>The bytes before the head: the format, and the head's length.</summary>
     private const int PrefixLength = sizeof(byte) + sizeof(int);
 
-    /// <summary>
-    /// One of <see cref="PageFormats"/>. The responding site sends the newest that both sites know, unless the changes
-    /// need a newer one. A link stalls at a page whose format is newer than its site accepts.
-    /// </summary>
-    public byte Format { get; init; } = PageFormats.First;
-
     public byte[] ToArray()
     {
         var head = JsonSerializer.SerializeToUtf8Bytes(Head, SiteJson.Default.PageHead);
         // The four zeros make space for the head's length.
-        byte[] page = [Format, 0, 0, 0, 0, .. head, .. Changes.Span];
+        byte[] page = [SiteFormat.Current, 0, 0, 0, 0, .. head, .. Changes.Span];
         BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(1), head.Length);
         return page;
     }
@@ -55,17 +49,17 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
         };
 
     /// <summary>Parses a page. Its changes are sliced off, and not parsed.</summary>
-    /// <param name="accepted">The newest format that this site accepts.</param>
+    /// <remarks>A page of a lower format has the same frame. <see cref="HeadCheck"/> refuses it by its head.</remarks>
     /// <exception cref="LinkException">The page is malformed, or in a newer format.</exception>
     /// <exception cref="JsonException">Its head can't be read.</exception>
-    public static SitePage Read(ReadOnlyMemory<byte> page, byte accepted = PageFormats.Seventh)
+    public static SitePage Read(ReadOnlyMemory<byte> page)
     {
-        if (page.Span is [var format, ..] && format > accepted)
+        if (page.Span is [var format, ..] && format > SiteFormat.Current)
         {
             throw new LinkException(
                 LinkReason.Version,
-                $"the remote site sends changes in format {format}, and this site reads format {accepted}: upgrade "
-                    + "all nodes of this site"
+                $"the remote site sends changes in format {format}, and this site reads format {SiteFormat.Current}: "
+                    + "upgrade all nodes of this site"
             );
         }
 
@@ -82,7 +76,7 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
 
         var headJson = page.Span.Slice(PrefixLength, headLength);
         var head = JsonSerializer.Deserialize(headJson, SiteJson.Default.PageHead) ?? throw CutShortError();
-        return new SitePage(head, Changes: page[(PrefixLength + headLength)..]) { Format = page.Span[0] };
+        return new SitePage(head, Changes: page[(PrefixLength + headLength)..]);
     }
 
     private static LinkException CutShortError() =>

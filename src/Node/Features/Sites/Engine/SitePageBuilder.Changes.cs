@@ -16,19 +16,12 @@ namespace RaftCluster.Node.Features.Sites;
 /// <c>$conflicts</c> also lists open conflicts. Those are read as records without versions, which <c>Add</c> omits.
 /// </para>
 /// <para>
-/// <c>_rows</c> is the read view, <c>_tables</c> has the tables that are shared with the site, and <c>Format</c> is the
-/// newest page format that it accepts. <c>Add</c> appends a record to the page. <c>_bytesRead</c> counts toward a limit
-/// that ends the page.
+/// <c>_rows</c> is the read view, and <c>_tables</c> has the tables that are shared with the site. <c>Add</c> appends a
+/// record to the page. <c>_bytesRead</c> counts toward a limit that ends the page.
 /// </para>
 /// </content>
 internal sealed partial class SitePageBuilder
 {
-    /// <summary>
-    /// Whether the site knows the kinds of changes <c>Replaced</c>, which drops a lost version, and <c>CopiedLost</c>.
-    /// One that accepts only the first page format, as older releases do, gets neither.
-    /// </summary>
-    private bool AcceptsLostVersionUpdates => PageFeatures.Of(Format).LostVersionUpdates;
-
     /// <summary>
     /// Adds the current change if it writes a record or a lost version of a table that the site shares.
     /// </summary>
@@ -91,10 +84,7 @@ internal sealed partial class SitePageBuilder
         // which is then taken from the row's lease. The site needs both.
         var complete = WithExpiryFromLease(record.WithValue(row?.Value), row, iterator.Revision);
         Add(SiteChangeKind.Row, table, complete, previousForDelta);
-        if (AcceptsLostVersionUpdates)
-        {
-            AddDropsOfAgreedVersions(table, record);
-        }
+        AddDropsOfAgreedVersions(table, record);
     }
 
     /// <summary>
@@ -148,7 +138,7 @@ internal sealed partial class SitePageBuilder
         // Sender is the site from which the copy came, or 0 if the version came in no copy. It is not forwarded.
         var lost = ConflictRecord.Read(stored);
         var isCopiedFromThirdSite = lost.Sender != 0 && lost.Sender != _requesterId;
-        var kind = isCopiedFromThirdSite && AcceptsLostVersionUpdates ? SiteChangeKind.CopiedLost : SiteChangeKind.Lost;
+        var kind = isCopiedFromThirdSite ? SiteChangeKind.CopiedLost : SiteChangeKind.Lost;
         Add(kind, table, lost with { Sender = 0 });
     }
 

@@ -88,7 +88,7 @@ internal sealed partial class SitePageBuilder
         var head = Head with { Next = next, Moved = _hasOtherThanPositions, Before = before, Last = last };
 
         // A session at the site may wait for this page if it has a shared change, or may have one in a later chunk.
-        var isAwaited = PageFeatures.Of(Format).Sessions && (_hasSharedChange || HasMoreChunks);
+        var isAwaited = _hasSharedChange || HasMoreChunks;
         return PageOf(head with { IsAwaited = isAwaited, FirstTime = firstTime });
     }
 
@@ -139,7 +139,7 @@ internal sealed partial class SitePageBuilder
             {
                 VisitChange(iterator, ref progress);
             }
-            else if (progress.NeedsSecondPass && AcceptsLostVersionUpdates)
+            else if (progress.NeedsSecondPass)
             {
                 iterator.Rewind();
                 progress.IsSecondPass = true;

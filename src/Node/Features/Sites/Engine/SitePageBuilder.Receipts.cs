@@ -10,10 +10,7 @@ internal sealed partial class SitePageBuilder
 {
     private void AddReceipt(IChangeIterator transaction, bool withResults)
     {
-        if (
-            PageFeatures.Of(Format).Receipts
-            && _rows.FindSharedOutcome(transaction.Time, transaction.Revision) is { } stored
-        )
+        if (_rows.FindSharedOutcome(transaction.Time, transaction.Revision) is { } stored)
         {
             var receipt = Receipt.Of(stored);
             var record = (withResults ? receipt : receipt.WithoutResults()).ForPage();

@@ -14,19 +14,11 @@ namespace RaftCluster.Node.Features.Sites;
 /// Builds one page, the response to another site that pulls this one's changes: a head with this site's state, and a
 /// list of changes. A change usually has a record: a row's value with its versions and expiries. This class is the
 /// counterpart of <see cref="SiteLink"/>, and <c>SiteChanges</c> creates one for each request. This file builds the
-/// head, and appends records in the format that the requesting site accepts. The records come from one of two sources.
+/// head, and appends records. The records come from one of two sources.
 /// <c>SitePageBuilder.Log.cs</c> reads the change log from a revision on, and <c>SitePageBuilder.Changes.cs</c> selects
 /// what to send of it. <see cref="TablePageReader"/> reads a table at one revision, for an initial copy or a
 /// comparison.
 /// </summary>
-/// <remarks>
-/// Sites may run different releases, so three page formats (<see cref="PageFormats"/>) matter here:
-/// <list type="bullet">
-/// <item><see cref="Format"/> is what the requester accepts. It decides what is left out of a record.</item>
-/// <item><c>Head.Site.Format</c> is what this site accepts. It decides which expiries it replicates at all.</item>
-/// <item><see cref="RequiredFormat"/> marks the page, so that a requester that can't read it stops there.</item>
-/// </list>
-/// </remarks>
 internal sealed partial class SitePageBuilder
 {
     /// <summary>The usual length of a page's changes.</summary>
@@ -86,15 +78,6 @@ internal sealed partial class SitePageBuilder
 
     /// <summary>The length of the buffered changes.</summary>
     public int Length => _changes.WrittenCount;
-
-    /// <summary>The newest format that the requesting site accepts.</summary>
-    public byte Format { get; init; } = PageFormats.First;
-
-    /// <summary>
-    /// The format with which the page is marked: the first, or the second once it has a merged row with branches. All
-    /// else that later formats add is only sent to a site that accepts it, and so needs no mark.
-    /// </summary>
-    public byte RequiredFormat { get; private set; } = PageFormats.First;
 
     /// <summary>Whether a page of the log may have a <see cref="RecordDelta"/> in place of a record.</summary>
     public bool SendsDeltas { get; init; }
@@ -208,9 +191,9 @@ internal sealed partial class SitePageBuilder
             }),
         ];
 
-    public SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = RequiredFormat };
+    public SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory);
 
-    /// <summary>Adds a record to the page, in the form that the requesting site's page format allows.</summary>
+    /// <summary>Adds a record to the page.</summary>
     /// <param name="previous">The row's previous record, if a delta against it may be sent instead.</param>
     public void Add(SiteChangeKind kind, Table table, SharedRecord record, Row? previous = null)
     {
@@ -220,7 +203,6 @@ internal sealed partial class SitePageBuilder
             return;
         }
 
-        record = FitToFormat(record);
         // Agreed lists the concurrent versions that a merge here dropped because they had the same value. That is local
         // bookkeeping, and a receiver rejects a record that has it.
         record = record.Agreed.IsEmpty ? record : record with { Agreed = [] };
@@ -235,31 +217,6 @@ internal sealed partial class SitePageBuilder
         _changeCount++;
     }
 
-    /// <summary>Removes from a record what a requesting site with an older page format can't read.</summary>
-    private SharedRecord FitToFormat(SharedRecord record)
-    {
-        // A row that is merged by columns may keep a branch (a set of columns) for each concurrent write. The first
-        // format can't express branches, and removing them would lose writes. So the page is marked as the second, and
-        // a site that reads only the first stalls at it until it is upgraded.
-        if (record.Versions.Merged is { IsBranched: true })
-        {
-            RequiredFormat = PageFormats.Second;
-        }
-
-        if (!record.BeforeExpiry.IsEmpty && !PageFeatures.Of(Format).LateErasure)
-        {
-            record = record with { BeforeExpiry = [] };
-        }
-
-        // Expiries can be removed safely. That site then keeps the row until its expiry here arrives there as a delete.
-        return Format switch
-        {
-            PageFormats.First => record with { Expiries = Expiries.None },
-            PageFormats.Second => record with { Expiries = record.Expiries.WithoutClientLeases() },
-            _ => record,
-        };
-    }
-
     /// <summary>
     /// Adds a row's expiry from its lease, if its record has none. That is so for rows from before the table was
     /// shared, or before this site replicated expiries. <c>row</c> is the row as of <c>revision</c>; null if deleted.
@@ -267,9 +224,7 @@ internal sealed partial class SitePageBuilder
     public SharedRecord WithExpiryFromLease(SharedRecord record, Row? row, long revision)
     {
         // Lease is 0 for a row without one.
-        var self = Head.Site;
-        var ownFeatures = PageFeatures.Of(self.Format);
-        if (row is not { Lease: > 0 } || !ownFeatures.Deadlines)
+        if (row is not { Lease: > 0 })
         {
             return record;
         }
@@ -288,10 +243,10 @@ internal sealed partial class SitePageBuilder
             var deadline = ExpiryLeases.ExpiryToSend(row.Lease, lease, now: Head.Clock);
             expiries = expiries.With(record.Versions.Newest!.Stamp, deadline);
         }
-        else if (ownFeatures.ClientLeases)
+        else
         {
             // A client's lease ends the whole row, so every write that is a part of a merged row gets its expiry.
-            var endOfClientLease = ExpiryLeases.OfClientLease(self.Name, row.Lease, lease);
+            var endOfClientLease = ExpiryLeases.OfClientLease(Head.Site.Name, row.Lease, lease);
             expiries = expiries.WithRow(record.Versions, endOfClientLease);
         }
 

@@ -92,8 +92,6 @@ internal sealed class SiteProgress
         return relayed.ToImmutable();
     }
 
-    public TableDefinition? DefinitionOf(string table) => _sharedTables.GetValueOrDefault(table)?.Definition;
-
     public bool IsShared(string table) => _sharedTables.ContainsKey(table);
 
     /// <inheritdoc cref="KnownFailovers.Counts"/>
@@ -109,8 +107,7 @@ internal sealed class SiteProgress
     /// added to it, or have created a table of that name. The table's owner (the first of its sites) skips them,
     /// because it adds the sites itself. All sites skip one that was forced out.
     /// </param>
-    /// <param name="isListCurrent">Whether the owner has confirmed the table's sites.</param>
-    public string? FindMissing(ImmutableArray<SitePosition> seen, string table, bool isListCurrent = false)
+    public string? FindMissing(ImmutableArray<SitePosition> seen, string table)
     {
         var shared = _sharedTables.GetValueOrDefault(table);
         foreach (var position in seen)
@@ -123,10 +120,7 @@ internal sealed class SiteProgress
             var isHere =
                 shared is null || shared.Definition.Sites.Contains(name)
                     ? HasArrived(position, shared)
-                    : isListCurrent
-                        || !Counts(name)
-                        || shared.Definition.Sites[0] == _nameAsOwner
-                        || HasArrived(position, table: null);
+                    : !Counts(name) || shared.Definition.Sites[0] == _nameAsOwner || HasArrived(position, table: null);
             if (!isHere)
             {
                 return name;

@@ -43,7 +43,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     /// <param name="head">
     /// The head of the other site's response. <c>Confirmed</c> is the last revision of this site that it has applied,
     /// and <c>ConfirmedMark</c> is that transaction's position. <c>IsIdRetired</c> says that it has seen this site
-    /// replace the id in the request; an older release sends null.
+    /// replace the id in the request.
     /// </param>
     /// <returns>Whether this site has taken a new id, for either reason.</returns>
     /// <exception cref="LinkException">It could not be decided or recorded now. The link tries again.</exception>
@@ -55,7 +55,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         }
 
         // Most pages repeat the confirmation of the one before, which need not be checked again.
-        var isAlreadyChecked = head.IsIdRetired != true && _lastChecked == (head.Confirmed, head.ConfirmedMark);
+        var isAlreadyChecked = !head.IsIdRetired && _lastChecked == (head.Confirmed, head.ConfirmedMark);
         if (isAlreadyChecked || !ShowsLostTransaction(head))
         {
             _lastChecked = (head.Confirmed, head.ConfirmedMark);
@@ -187,7 +187,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     private bool ShowsLostTransaction(PageHead head)
     {
         using var rows = local.Store.Read();
-        var hasLostChangeOfId = head.IsIdRetired == true;
+        var hasLostChangeOfId = head.IsIdRetired;
         var lacksConfirmedRevision = head.Confirmed > rows.Position.Revision;
 
         // This site may also have written the confirmed revision anew, which only the mark can show.

@@ -29,7 +29,10 @@ namespace RaftCluster.Node.Features.Sites;
 /// of the same name.
 /// </param>
 /// <param name="Confirmed">The revision of this cluster up to which it has confirmed the changes.</param>
-/// <param name="Format">The newest format of pages (the responses to a link) that it has reported to accept.</param>
+/// <param name="Format">
+/// The format of pages (the responses to a link) that it has last reported. A new site is assumed to have the current
+/// one.
+/// </param>
 internal sealed record SiteRow(
     ImmutableArray<Uri> Urls,
     long Position,
@@ -37,10 +40,13 @@ internal sealed record SiteRow(
     ulong Id = 0,
     [property: JsonPropertyName("lineage")] ulong FirstId = 0,
     long Confirmed = 0,
-    byte Format = PageFormats.First
+    byte Format = SiteFormat.Unstated
 )
 {
     private const int MaximumFormerIds = 16;
+
+    /// <summary>A longer list <see cref="Copied"/> moves to a separate row.</summary>
+    private const int MaxCopiedTablesInRow = 4;
 
     /// <summary>
     /// Identifies the other site's transaction at the revision <c>Position</c>; null if that site has not reported it.
@@ -77,8 +83,8 @@ internal sealed record SiteRow(
 
     /// <summary>
     /// When the link last found a gap while shared rows had deadlines, in microseconds since 1970. A gap means that the
-    /// other site had compacted changes before they arrived here. The tables are then copied again, but below state
-    /// version 10 a row that was changed and then expired there can't be recovered, so <c>SiteWarnings</c> reports it.
+    /// other site had compacted changes before they arrived here. The tables are then copied again, but a row that
+    /// was changed and then expired at an outdated site can't be recovered, so <c>SiteWarnings</c> reports it.
     /// Null if there was no such gap, or an operator has dismissed the warning with <c>raftctl site name</c>.
     /// </summary>
     public long? GapTime { get; init; }
@@ -117,12 +123,9 @@ internal sealed record SiteRow(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsCopiedApart { get; set; }
 
-    /// <summary>
-    /// The format of the log entry that writes this row. With a separate list it is a newer one, so that a release
-    /// which would not find the list can't apply the entry.
-    /// </summary>
+    /// <summary>Whether that site must be upgraded before it can exchange rows with this one.</summary>
     [JsonIgnore]
-    public byte EntryFormat => IsCopiedApart ? EntryFormats.OfCopiesApart : EntryFormats.OfSharedTables;
+    public bool IsOutdated => Format < SiteFormat.Current;
 
     /// <summary>The separately stored list as it was read, so that it is written only when it has changed.</summary>
     private ImmutableArray<CopiedTable> CopiedAsStored { get; init; } = [];
@@ -191,14 +194,11 @@ internal sealed record SiteRow(
         );
 
     /// <summary>Returns the operations that write its row, and the separate list if that has changed.</summary>
-    /// <param name="storesCopiedSeparately">
-    /// Whether to store <see cref="Copied"/> in a separate row. <see cref="LocalSite"/> passes true once the list is
-    /// long and all nodes run a release that finds it there, and always if <see cref="IsCopiedApart"/> is true already.
-    /// </param>
     /// <returns>The site as it is stored then, and the writes.</returns>
-    public (SiteRow Site, Operation[] Puts) ToPuts(bool storesCopiedSeparately)
+    public (SiteRow Site, Operation[] Puts) ToPuts()
     {
-        if (!storesCopiedSeparately || IsSeparateListCurrent())
+        var fitsIntoRow = !IsCopiedApart && Copied.Length <= MaxCopiedTablesInRow;
+        if (fitsIntoRow || IsSeparateListCurrent())
         {
             return (this, [ToPut()]);
         }

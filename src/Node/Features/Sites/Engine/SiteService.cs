@@ -29,12 +29,11 @@ internal sealed class SiteService : IAsyncDisposable
     /// <summary>Only with <c>--strict-homes</c> does each leader write, even in an idle cluster.</summary>
     private readonly bool _needsFreshClaim;
 
-    public SiteService(LocalSite local, NodeOptions options, ILogger log)
+    public SiteService(LocalSite local, NodeOptions options, Func<IRowReader, Transaction?> findMigration, ILogger log)
     {
         BacklogLimit = options.SiteBacklog;
         _needsFreshClaim = options is { StrictTakeover: true, StrictHomes: true };
         Client = new SiteClient(options, local.Time);
-        Owners = new TableOwners(local, Client);
         Offers = new HandoverOffers(local);
         _links = new SiteLinks(Client, SiteLeader.ComparisonPeriodFor(BacklogLimit), log);
         _local = local with { AdvertisedBy = _links.AdvertisedBy, Wake = Wake };
@@ -45,7 +44,7 @@ internal sealed class SiteService : IAsyncDisposable
             HasCopy = Claims.HasRejectedCopyOf,
             ListsLeases = options.StrictTakeover,
         };
-        _identity = new SiteIdentity(local, options);
+        _identity = new SiteIdentity(local, options, findMigration);
         _failovers = new FailoverDriver(_local, LinkOf, log);
         _fitness = new SiteFitness(_local, LinkOf);
         _leader = new SiteLeader(
@@ -70,8 +69,6 @@ internal sealed class SiteService : IAsyncDisposable
     }
 
     public SiteClient Client { get; }
-
-    public TableOwners Owners { get; }
 
     public HandoverOffers Offers { get; }
 
@@ -99,9 +96,14 @@ internal sealed class SiteService : IAsyncDisposable
     /// Whether clients may write, because this site knows under which writer id to do so. Other sites take a write to
     /// replace all earlier writes of its row by the same writer id (origin). So a site that may have lost writes needs
     /// another origin first. After a restore that is its new id. After a restart of all nodes, whose disks may have
-    /// been rolled back, it is a temporary <see cref="SpareOrigin"/>.
+    /// been rolled back, it is a temporary <see cref="SpareOrigin"/>. After an upgrade, the site must be migrated too.
     /// </summary>
-    public bool HasIdentity => _identity.Assigned.IsCompleted && _origin.IsSafe();
+    public bool HasIdentity => HasOrigin && _identity.IsMigrated;
+
+    /// <summary>Whether this node leads, and has yet to store the current format and merge rules.</summary>
+    public bool IsMigrating => IsLeader && !_identity.IsMigrated;
+
+    private bool HasOrigin => _identity.Assigned.IsCompleted && _origin.IsSafe();
 
     /// <summary>
     /// Whether this node may forward writes to another site. Until a leader has written, a copy of this site's disks
@@ -109,7 +111,7 @@ internal sealed class SiteService : IAsyncDisposable
     /// </summary>
     public bool MayForward =>
         !_needsFreshClaim
-        || HasIdentity
+        || HasOrigin
         || (_local.Consensus.Leadership is { Leader: not null } led && led.Term == _local.Store.Timelines.Last.Term);
 
     /// <summary>Waits for <see cref="HasIdentity"/>.</summary>
@@ -121,12 +123,19 @@ internal sealed class SiteService : IAsyncDisposable
             // Make the leader check the identity now, instead of at its next poll.
             Wake();
 
-            await Task.WhenAll(_identity.Assigned, _origin.WritesMayPass)
-                .WaitAsync(cancellation)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await WaitForLeaderAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         return HasIdentity;
+    }
+
+    private async Task WaitForLeaderAsync(CancellationToken cancellation)
+    {
+        await Task.WhenAll(_identity.Assigned, _origin.WritesMayPass).WaitAsync(cancellation);
+        for (var seen = _local.Store.Applied.Revision; IsMigrating; seen = _local.Store.Applied.Revision)
+        {
+            await _local.Consensus.WaitForRevisionAsync(seen + 1, cancellation);
+        }
     }
 
     /// <summary>
@@ -137,7 +146,7 @@ internal sealed class SiteService : IAsyncDisposable
     /// </summary>
     public async ValueTask<TimelinePosition> GetClaimAsync(CancellationToken cancellation)
     {
-        if (!HasIdentity)
+        if (!HasOrigin)
         {
             using var limit = new TimeLimit(_maxWaitForClaim, _local.Time, cancellation);
             _ = await WaitForIdentityAsync(limit.Token);

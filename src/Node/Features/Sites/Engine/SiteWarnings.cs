@@ -23,7 +23,6 @@ internal sealed partial class SiteWarnings(
     ILogger log
 )
 {
-    private const string OldVersion = "old-version";
     private const string HistoryAhead = "history-ahead";
     private const string RolledBack = "set-back";
     private const string Gap = "gap";
@@ -38,7 +37,7 @@ internal sealed partial class SiteWarnings(
     /// The kinds of risks that another site can have. A rollback is reported only by the site that had it.
     /// </summary>
     public static IReadOnlyList<string> KindsOfOthers { get; } =
-    [OldVersion, HistoryAhead, Gap, Copy, LostDefinition, StandbyLease];
+    [HistoryAhead, Gap, Copy, LostDefinition, StandbyLease];
 
     /// <summary>Whether a second cluster claims to be a site.</summary>
     public Func<SiteRow, bool> HasCopy { get; init; } = static _ => false;
@@ -97,18 +96,18 @@ internal sealed partial class SiteWarnings(
             }
         }
 
-        // Versions and clocks matter only where rows are replicated. So check the sites from which a table was copied,
+        // Clocks matter only where rows are replicated. So check the sites from which a table was copied,
         // and this site itself if there is any.
         var copiedFrom = others.Where(static site => !site.Copied.IsEmpty).ToList();
         if (copiedFrom.Count > 0)
         {
             var localHistoryAhead = TimeSpan.FromMicroseconds(rows.Position.Time - local.Now);
-            found.AddRange(OfVersionAndClock(self.Name, self.Format, localHistoryAhead));
+            found.AddRange(OfClock(self.Name, localHistoryAhead));
         }
 
         foreach (var site in copiedFrom)
         {
-            found.AddRange(OfVersionAndClock(site.Name, site.Format, linkOf(site.Name)?.HistoryAhead ?? TimeSpan.Zero));
+            found.AddRange(OfClock(site.Name, linkOf(site.Name)?.HistoryAhead ?? TimeSpan.Zero));
         }
 
         return found;
@@ -141,25 +140,13 @@ internal sealed partial class SiteWarnings(
             ));
     }
 
-    /// <summary>The warnings about a site's version and clock.</summary>
-    /// <param name="pageFormat">The newest page format that it accepts. The third comes with state version 6.</param>
+    /// <summary>The warning about a site's clock, if any.</summary>
     /// <param name="historyAhead">
     /// How far the time of its log is ahead of its clock. The log's time never runs backwards, so it stays ahead after
     /// a fast clock was corrected. Writes are stamped with it, and the later stamp wins a conflict.
     /// </param>
-    private static IEnumerable<SiteWarning> OfVersionAndClock(string site, byte pageFormat, TimeSpan historyAhead)
+    private static IEnumerable<SiteWarning> OfClock(string site, TimeSpan historyAhead)
     {
-        if (!PageFeatures.Of(pageFormat).SafeRollbacks)
-        {
-            yield return new SiteWarning(
-                OldVersion,
-                site,
-                $"the site {site} is below state version 6, so deleted rows can return and writes can be lost if it is "
-                    + "rolled back, restored or shares a table again. Upgrade it, "
-                    + "and run 'raftctl upgrade finish' there"
-            );
-        }
-
         if (historyAhead > IncomingChanges.MaxClockLead)
         {
             yield return new SiteWarning(
@@ -178,8 +165,7 @@ internal sealed partial class SiteWarnings(
             self,
             $"the site {self} was rolled back, and noticed that at {time}. "
                 + $"Its writes that had reached no other site are lost. "
-                + "If its processes were rolled back too, or it is below state version 6, "
-                + "its new writes may have replaced lost "
+                + "If its processes were rolled back too, its new writes may have replaced lost "
                 + "ones without a conflict: the other sites' history has the earlier values. To dismiss this, run "
                 + $"'raftctl site name {self}'"
         );

@@ -72,16 +72,10 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         : _switchedAt is null ? Stage.Undecided
         : Stage.Switched;
 
-    /// <summary>
-    /// Whether the cluster's state version has spare origins. Below it, members of an older release would ignore one,
-    /// so the site always writes under its usual origin.
-    /// </summary>
-    private bool IsSupported => Writable.At(local.Consensus.StateVersion).SpareOrigin;
-
     /// <summary>Whether clients may write, because the origin for the time since this start is chosen.</summary>
     public bool IsSafe()
     {
-        if (Current == Stage.Decided || !IsSupported)
+        if (Current == Stage.Decided)
         {
             return true;
         }
@@ -120,12 +114,6 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             return;
         }
 
-        if (!IsSupported)
-        {
-            BecomeDecided();
-            return;
-        }
-
         // Apply the committed log first. It may add other sites that the rows on disk don't have yet, and without any
         // other site no spare origin would be chosen.
         await local.Consensus.WaitForAppliedAsync(local.Consensus.Status.CommitIndex, stop);
@@ -140,7 +128,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             await HomeManager.BlockWritesAsync(local, stop);
         }
 
-        await local.WriteOriginAsync(switchToSpare, stop);
+        _ = await local.ProposeAsync(switchToSpare, stop);
         BecomeSwitched();
     }
 
@@ -155,7 +143,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         var endsWait = IsWaitingForSites && HasEachLinkCaughtUpOrFailed();
         if (BuildEndOfSpare() is { } release)
         {
-            await local.WriteOriginAsync(release, stop);
+            _ = await local.ProposeAsync(release, stop);
         }
 
         if (endsWait)
@@ -172,9 +160,9 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     public async Task ShowChoiceAsync(CancellationToken stop)
     {
         var term = local.Consensus.LedTerm;
-        if (blocksHomes && IsSupported && term != 0 && BuildRewriteOfOwnRow(term) is { } rewrite)
+        if (blocksHomes && term != 0 && BuildRewriteOfOwnRow(term) is { } rewrite)
         {
-            await local.WriteOriginAsync(rewrite, stop);
+            _ = await local.ProposeAsync(rewrite, stop);
             _choiceShownInTerm = term;
         }
     }
@@ -213,7 +201,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     {
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows);
-        if (self is not null && self.RunTerm != term && Writable.At(local.Consensus.StateVersion).Handovers)
+        if (self is not null && self.RunTerm != term)
         {
             var run = _restart.LiveRunOf(self) ?? SiteIds.New(self.Name);
             return (self with { Run = run, RunTerm = term }).ToConditionalWrite(rows);

@@ -89,19 +89,13 @@ internal sealed class TableAdmission(LocalSite local)
     /// The mirror case: the other table is new too, and has old rows. Its own site blocks it for that, and this one
     /// waits until that site has joined, unless an operator has permitted the join here.
     /// </summary>
-    private string? RejectOldRemoteRows(TablePair pair)
+    private static string? RejectOldRemoteRows(TablePair pair)
     {
         var isRemoteBlocked =
             pair.RemoteLineage.IsNew && HasOldRows(pair.RemoteLineage, pair.RemoteSite, pair.LocalLineage);
-        if (!isRemoteBlocked || pair.LocalLineage.MayJoin)
-        {
-            return null;
-        }
-
-        // While this site still merges rows like the oldest release (MergeRulesVersion is null), it stores no lineages.
-        // Its own table would always look new, so this wait would never end.
-        var storesLineages = local.MergeRulesVersion is not null;
-        return storesLineages ? ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite) : null;
+        return isRemoteBlocked && !pair.LocalLineage.MayJoin
+            ? ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite)
+            : null;
     }
 
     /// <summary>

@@ -211,14 +211,11 @@ internal sealed class TableTransfer(
     private List<(SiteChange Change, SharedRecord Record)> FindMissing(SitePage page, LinkedTable table)
     {
         using var rows = local.Store.Read();
-        var now = local.Now;
         return
         [
             .. IncomingChanges
                 .ParseList(page.Changes)
-                .Select(change =>
-                    (Change: change, Record: IncomingChanges.ParseAndValidateCopied(change, table.Local, now, rows))
-                )
+                .Select(change => (Change: change, Record: IncomingChanges.ParseAndValidateCopied(change, table.Local)))
                 .Where(one =>
                     _wereTablesEmpty == true || IncomingChanges.IsNew(rows, table.Local, one.Change.Kind, one.Record)
                 ),

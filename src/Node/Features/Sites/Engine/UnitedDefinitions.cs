@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 /// <remarks>
 /// The rest is decided by the edition, a definition's version number (<see cref="DefinitionChooser"/>): the order of
-/// the sites, a site that leaves, and the changes that were made while a site had an older release.
+/// the sites, a site that leaves, and the changes that were made before all sites had reported their format.
 /// </remarks>
 internal sealed class UnitedDefinitions(LocalSite local)
 {
@@ -30,7 +30,6 @@ internal sealed class UnitedDefinitions(LocalSite local)
         if (
             table is not { Definition: { Sites.IsEmpty: false } here }
             || here.Sharing.Changes == advertised.Changes
-            || !BothRecordChanges(self, head)
             || (here.IsFree, here.Key, here.Conflicts) != (remote.IsFree, remote.Key, remote.Conflicts)
         )
         {
@@ -103,15 +102,14 @@ internal sealed class UnitedDefinitions(LocalSite local)
 
     /// <summary>Makes a definition that has won by its edition agree with its recorded changes.</summary>
     /// <param name="table">The table here; null for none.</param>
-    public TableDefinition Complete(
+    public static TableDefinition Complete(
         OwnSite self,
-        PageHead head,
         AdvertisedTable advertised,
         Table? table,
         TableDefinition chosen
     )
     {
-        var text = table is null && BothRecordChanges(self, head) ? advertised.Changes : chosen.Sharing.Changes;
+        var text = table is null ? advertised.Changes : chosen.Sharing.Changes;
         if (text is null)
         {
             return chosen;
@@ -119,12 +117,6 @@ internal sealed class UnitedDefinitions(LocalSite local)
 
         var changes = DefinitionChanges.Parse(text);
         _ = changes.ApplyTo(chosen, out var changed);
-
-        // An older site only relays an edition of the owner, which may not have had this site's last changes yet.
-        if (table is not null && !BothRecordChanges(self, head) && IsOwnedByUnitingSite(chosen, self))
-        {
-            return changed;
-        }
 
         // If the changes would give another definition, record the difference as a change by this site.
         var completed = SitesDefinition.IsSameShape(changed, chosen)
@@ -140,7 +132,6 @@ internal sealed class UnitedDefinitions(LocalSite local)
     /// <returns>The table afterwards.</returns>
     public async ValueTask<Table?> AdoptFormerColumnsAsync(
         OwnSite self,
-        PageHead head,
         Table? table,
         TableDefinition remote,
         CancellationToken stop
@@ -150,7 +141,6 @@ internal sealed class UnitedDefinitions(LocalSite local)
             remote.FormerColumns.IsEmpty
             || table is not { Definition: { Sites: [var first, ..] } here }
             || first == self.Name
-            || !BothRecordChanges(self, head)
         )
         {
             return table;
@@ -187,16 +177,6 @@ internal sealed class UnitedDefinitions(LocalSite local)
             .OrderBy(static side => string.Join(' ', side.Table.Sites), StringComparer.Ordinal)
             .Select(side => union.CompleteSites(side.Table.Sites, side.Known))
             .FirstOrDefault(static sites => sites is not null);
-    }
-
-    private static bool BothRecordChanges(OwnSite self, PageHead head) =>
-        PageFeatures.Of(Math.Min(self.Format, head.Site.Format)).UnitedDefinitions;
-
-    private bool IsOwnedByUnitingSite(TableDefinition table, OwnSite self)
-    {
-        using var rows = local.Store.Read();
-        var owner = SiteRow.Read(rows, KnownFailovers.Read(rows).OwnerOf(table, self.Name));
-        return PageFeatures.Of(owner?.Format).UnitedDefinitions;
     }
 
     /// <summary>Whether both sites' tables have a common ancestor, and whether the local one has no rows.</summary>

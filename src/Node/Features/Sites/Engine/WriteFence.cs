@@ -28,12 +28,8 @@ internal static class WriteFence
         // Store the sender's lock guards first, because the steps below may let this site write the guarded rows.
         await ReceivedOffers.StoreAsync(local, site, head, stop);
 
-        // Store the failovers that the sender knows of, unless that would raise this cluster's state version.
-        if (
-            head.Failovers is { } reported
-            && Writable.At(local.Consensus.StateVersion).Failovers
-            && MergeIfNew(local, self, reported, head.Replaced) is { } merged
-        )
+        // Store the failovers that the sender knows of.
+        if (head.Failovers is { } reported && MergeIfNew(local, self, reported, head.Replaced) is { } merged)
         {
             await local.StoreAsync(merged, stop);
             local.Wake();
@@ -87,12 +83,10 @@ internal static class WriteFence
                 one.PartnerOf(self) is not { } partner || FailoverSteps.IsKnown(rows, local.Definitions, partner)
             );
         var merged = known.With(self, unknown);
-        if (Writable.At(local.Consensus.StateVersion).ReplacedFailovers)
-        {
-            // Only the two sites of a failover know that it had not ended. The standby may never have heard of it.
-            var earlier = replaced is null ? known.All : known.All.Add(replaced);
-            merged = merged.WithReplaced(earlier.Where(one => one.PartnerOf(self) is not null));
-        }
+
+        // Only the two sites of a failover know that it had not ended. The standby may never have heard of it.
+        var earlier = replaced is null ? known.All : known.All.Add(replaced);
+        merged = merged.WithReplaced(earlier.Where(one => one.PartnerOf(self) is not null));
 
         var isKnown =
             merged.All.SequenceEqual(known.All) && (merged.Replaced ?? []).SequenceEqual(known.Replaced ?? []);

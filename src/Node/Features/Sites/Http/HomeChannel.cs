@@ -40,7 +40,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             _ => $"/v1/tables/{row.Table}/rows/{PercentEncoding.EncodeSegment(row.Key)}",
         };
 
-    /// <summary>A JSON field to add to a batch for a site that stores receipts; null for none.</summary>
+    /// <summary>A JSON field to add to a batch, for its receipts; null for none.</summary>
     public byte[]? Originals { get; init; }
 
     /// <summary>The latest reply after which the request may have written rows at a site; null for none.</summary>
@@ -55,11 +55,9 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     public async ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0)
     {
         // The claim is this site's newest position in its log, by which the home tells it from a cluster that runs on a
-        // copy of its disks. A site of an earlier release would reject it, and gets none (the default).
-        var claim = PageFeatures.Of(site.Format).Claims
-            ? await call.Api.Get<SiteService>().GetClaimAsync(deadline.Token)
-            : default;
-        var headers = HeadersFor(site, when, claim);
+        // copy of its disks.
+        var claim = await call.Api.Get<SiteService>().GetClaimAsync(deadline.Token);
+        var headers = HeadersFor(when, claim);
         var reply = await ExchangeAsync(site, call.Method, Path + ForwardedQuery(lease), headers, deadline);
         if (!reply.IsDeclined && reply is not HomeResponse { Status: >= 400 and < 500 })
         {
@@ -175,13 +173,17 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             return new HomeReply(HomeOutcome.Unsent, "to which this site's link is suspended after a restore");
         }
 
+        if (site.IsOutdated)
+        {
+            return new HomeReply(HomeOutcome.Unsent, $"but {SiteFormat.Refusal(site.Name, site.Format)}");
+        }
+
         var why = "it does not respond in time";
         var client = call.Api.Get<SiteService>().Client;
         var isWrite = !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method);
-        var sent =
-            Originals is not null && PageFeatures.Of(site.Format).Receipts
-                ? [.. body.AsSpan(0, Array.LastIndexOf(body, (byte)'}')), (byte)',', .. Originals, (byte)'}']
-                : body;
+        var sent = Originals is not null
+            ? [.. body.AsSpan(0, Array.LastIndexOf(body, (byte)'}')), (byte)',', .. Originals, (byte)'}']
+            : body;
         foreach (var url in client.AddressesOf(site).TakeWhile(_ => !deadline.IsExpired))
         {
             using var content = new ForwardedBody(sent);
@@ -289,7 +291,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     }
 
     /// <summary>The client's options that are forwarded, its translated condition, and its idempotency key.</summary>
-    private List<(string Name, string? Value)> HeadersFor(SiteRow site, Precondition when, TimelinePosition claim)
+    private List<(string Name, string? Value)> HeadersFor(Precondition when, TimelinePosition claim)
     {
         List<(string Name, string? Value)> headers =
         [
@@ -319,20 +321,15 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             headers.Add((HeaderNames.IdempotencyRepeat, repeat));
         }
 
-        // A home of an earlier release rejects the parts of this header that it does not know.
-        if (PageFeatures.Of(site.Format) is { SenderHeader: true } home)
+        // Each attempt may translate If-Match to another revision of the home. The hash of the client's own request
+        // shows the home that a retry is still the same request.
+        Hash128? hash = key is not null && !call.Options.When.Revisions.IsEmpty ? call.HashOf(body) : null;
+        var run = call.Api.Get<SiteService>().ReadLiveRun();
+        var sender = new SendingSite(HomeRouter.LocalSiteOf(call.Api) ?? "", hash, claim, run)
         {
-            // Each attempt may translate If-Match to another revision of the home. The hash of the client's own request
-            // shows the home that a retry is still the same request.
-            Hash128? hash = key is not null && !call.Options.When.Revisions.IsEmpty ? call.HashOf(body) : null;
-            var run = home.Runs ? call.Api.Get<SiteService>().ReadLiveRun() : null;
-            var sender = new SendingSite(HomeRouter.LocalSiteOf(call.Api) ?? "", hash, claim, run)
-            {
-                Credential = home.StandbyCallers ? StandbyCredential.Of(call) : null,
-            };
-            headers.Add((HeaderNames.FromSite, sender.ToHeader()));
-        }
-
+            Credential = StandbyCredential.Of(call),
+        };
+        headers.Add((HeaderNames.FromSite, sender.ToHeader()));
         return headers;
     }
 

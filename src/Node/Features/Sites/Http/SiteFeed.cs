@@ -66,9 +66,9 @@ internal static class SiteFeed
     }
 
     /// <summary>
-    /// Reads the parameters of <c>Accept</c>, none of which older sites send. <c>format</c> is the newest page format
-    /// that the other site accepts. <c>list</c> identifies the list of shared tables that it has cached, which need not
-    /// be sent again. <c>deltas</c>, <c>echo</c> and <c>at</c> are its <c>PageOptions</c>.
+    /// Reads the parameters of <c>Accept</c>. <c>format</c> is the other site's page format. <c>list</c> identifies the
+    /// list of shared tables that it has cached, which need not be sent again. <c>deltas</c>, <c>echo</c> and <c>at</c>
+    /// are its <c>PageOptions</c>.
     /// </summary>
     private static (byte Format, ulong? List, PageOptions Options) AcceptedBy(Call call)
     {
@@ -76,7 +76,7 @@ internal static class SiteFeed
             ? accepted.Parameters
             : [];
         return (
-            (byte)(Numbers.Read(Find("format") ?? "", 1, byte.MaxValue) ?? PageFormats.First),
+            (byte)(Numbers.Read(Find("format") ?? "", 1, byte.MaxValue) ?? SiteFormat.Unstated),
             SiteIds.Read(Find("list")),
             new PageOptions(
                 Deltas: Find("deltas") == "1",

@@ -37,7 +37,7 @@ internal static class SiteList
             lost,
             (long)call.Api.Options.SiteBacklog.TotalMilliseconds,
             unlinked,
-            localSite?.Format ?? PageFormats.First,
+            localSite?.Format ?? SiteFormat.Current,
             [.. warnings.Select(static warning => warning.Text)],
             [.. unshared.Select(static table => ToBody(table.Name, table.Definition.SharingEnd!))],
             [.. failovers.Select(ToBody)],
@@ -92,7 +92,7 @@ internal static class SiteList
                 row.Round,
                 link.RemoteRound,
                 Differing: CountDifferingRows(row, link),
-                IsMutual: PageFeatures.Of(row.Format).Comparisons,
+                IsMutual: !row.IsOutdated,
                 Here: ToBody(row.Compared),
                 There: ToBody(link.RemoteComparison)
             )
@@ -142,7 +142,7 @@ internal sealed record SitesBody(
     [Described("Row versions that lost a conflict, and are kept for inspection.")] long Lost,
     [Described("For how long history is retained for a site that is unreachable.")] long BacklogLimitMs,
     [Described("Sites that tables are shared with, and that are not linked.")] IReadOnlyList<string> Unlinked,
-    [Described("The newest replication format that this site accepts: 3 from state version 6 on.")] int Format,
+    [Described("The replication format of this site.")] int Format,
     [Described("Warnings about risks to shared rows that do not stop replication, each with a remedy.")]
         IReadOnlyList<string> Warnings,
     [Described("The tables whose sharing has ended in the last 24 hours.")] UnsharedTableBody[] Unshared,
@@ -193,7 +193,8 @@ internal sealed record SiteBody(
     [Described("The time since the last contact; absent before that.")] long? HeardMsAgo,
     [Described("How far the remote site's clock is ahead; absent until the first contact.")] long? ClockOffsetMs,
     [Described("The remote site's software version; absent until the first contact.")] string? Version,
-    [Described("The newest replication format that the remote site accepts; 1 until the first contact.")] int Format,
+    [Described("The remote site's replication format. Below 7, the link is stalled until that site is upgraded.")]
+        int Format,
     [Described("How many of the remote site's revisions have not been replicated here yet.")] long Behind,
     [Described("Replication lag: how long changes from the remote site have been missing here.")] long LagMs,
     [Described("How many revisions of this cluster the remote site has not confirmed.")] long Backlog,
@@ -214,7 +215,7 @@ internal sealed record SiteComparisonBody(
     [Described("The number of the last comparison that has begun here; 0 for none.")] long Round,
     [Described("The number of the last comparison that has begun at the other site.")] long RoundThere,
     [Described("How many rows were found to differ, at either site, and are not known to be repaired.")] long Differing,
-    [Described("Whether the other site runs a version that also compares rows.")] bool IsMutual,
+    [Described("Whether the other site also compares rows. It does unless it must be upgraded first.")] bool IsMutual,
     [Described("The result of this site's last comparison: the rows that it lacked.")]
     [property: JsonIgnore(Condition = Never)]
         ComparedRowsBody? Here,

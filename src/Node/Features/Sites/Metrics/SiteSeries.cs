@@ -59,10 +59,10 @@ internal static class SiteSeries
     );
     public static readonly SeriesDefinition SiteWarning = _all.Gauge(
         "raftcluster_site_warning",
-        "1 while a site puts shared rows at risk: old-version, history-ahead, set-back, gap, copy, "
+        "1 while a site puts shared rows at risk: history-ahead, set-back, gap, copy, "
             + "lost-definition or standby-lease; leader only.",
-        // Other sites have every kind but set-back. This site can have set-back, old-version and history-ahead.
-        maxLabelSets: (6 * Sites) + 3,
+        // Other sites have every kind but set-back. This site can have set-back and history-ahead.
+        maxLabelSets: (5 * Sites) + 2,
         "site",
         "kind"
     );

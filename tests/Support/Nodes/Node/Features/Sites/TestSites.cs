@@ -80,6 +80,9 @@ internal static class TestSites
     public static Task SaysAsync(TestNode site, TestNode other, string words) =>
         UntilAsync(async () => (await site.WhyItWaitsAsync(other))?.Contains(words, StringComparison.Ordinal) == true);
 
+    /// <summary>The header with which a site of this page format requests a page.</summary>
+    public static string AcceptOf(int format) => $"Accept: {SitePage.ContentType}; format={format}";
+
     public static string UrlsOf(TestNode site) =>
         $$"""{"urls":["{{site.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""";
 
