@@ -3,7 +3,7 @@ using RaftCluster.Cli;
 
 namespace RaftCluster.Tests.Cli;
 
-/// <summary>What <c>status</c>, <c>doctor</c> and <c>upgrade finish</c> say of the state version.</summary>
+/// <summary>What raftctl's commands say of the state version.</summary>
 public sealed class UpgradeStateTests
 {
     private const string Finish = "Run 'raftctl upgrade finish' when you no longer need to roll back";
@@ -60,6 +60,24 @@ public sealed class UpgradeStateTests
                 "aa",
                 $$"""[{"id":"n2","url":"{{n2.Url}}"}],"stateVersion":{{used}},"ownStateVersion":{{own}}"""
             );
+    }
+
+    [Theory, InlineData("eu"), InlineData("us")]
+    public async Task Site_check_rejects_a_site_below_the_floor(string below)
+    {
+        await using var eu = await FakeNode.StartAsync();
+        await using var us = await FakeNode.StartAsync();
+        foreach (var (node, name, other) in new[] { (eu, "eu", "us"), (us, "us", "eu") })
+        {
+            var version = UpgradeState.Floor - (name == below ? 1 : 0);
+            _ = node.On("GET", "/v1/sites", 200, $$"""{"name":"{{name}}","items":[{"name":"{{other}}"}]}""")
+                .On("GET", "/v1/cluster", 200, $$"""{"node":"n1","role":"leader","stateVersion":{{version}}}""");
+        }
+
+        var prompt = new Prompt { Endpoints = eu.Url };
+
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("site", "check", "us", "--their-endpoints", us.Url));
+        Assert.Contains($"the site {below} has state version", prompt.Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,5 +1,4 @@
 using RaftCluster.Client;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.Node.Http;
 

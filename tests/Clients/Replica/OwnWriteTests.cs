@@ -1,5 +1,3 @@
-using RaftCluster.StateMachine;
-
 namespace RaftCluster.Tests.Replica;
 
 /// <summary>What a device knows of its own earlier writes, and of the definition that it last saw.</summary>

@@ -1,5 +1,3 @@
-using RaftCluster.StateMachine;
-
 namespace RaftCluster.Tests.Replica;
 
 /// <summary>A cluster starts on a snapshot of its disk, which is newer than the device's first contact.</summary>

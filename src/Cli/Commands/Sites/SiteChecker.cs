@@ -73,6 +73,11 @@ internal sealed class SiteChecker(Terminal terminal, GlobalOptions globals)
         bool mayCreate
     )
     {
+        if (await RejectBelowFloorAsync(context, client, self) is { } ours)
+        {
+            return new(ours);
+        }
+
         using var other = Connect(context, site);
         SiteContents there;
         try
@@ -82,6 +87,11 @@ internal sealed class SiteChecker(Terminal terminal, GlobalOptions globals)
             {
                 var message = $"the cluster that responds at the address of {site.Name} is not that site";
                 return new(new Failure(ExitCodes.Rejected, "other-name", message, "Specify --their-endpoints."));
+            }
+
+            if (await RejectBelowFloorAsync(context, other, site.Name) is { } theirs)
+            {
+                return new(theirs);
             }
 
             var (copier, source) = target == self ? (client, site.Name) : (other, self);
@@ -99,13 +109,6 @@ internal sealed class SiteChecker(Terminal terminal, GlobalOptions globals)
         }
 
         var here = await SiteContents.ReadAsync(self, client, context.Cancellation);
-        if (Array.Find([here, there], one => one.StateVersion < UpgradeState.Floor) is { } below)
-        {
-            var message = $"{below.Name} has state version {below.StateVersion}, but needs {UpgradeState.Floor}";
-            var hint = "Finish its upgrade, or use the raftctl of the release that it runs.";
-            return new(new Failure(ExitCodes.Rejected, "state-version", message, hint));
-        }
-
         here = await here.WithRevocationsAsync(there, context.Cancellation);
         there = await there.WithRevocationsAsync(here, context.Cancellation);
         var (from, to) = target == self ? (there, here) : (here, there);
@@ -181,6 +184,21 @@ internal sealed class SiteChecker(Terminal terminal, GlobalOptions globals)
             CliJson.Readable.SiteGap,
             RowText.Printable($"{gap.State, -7}  {gap.Name}{(gap.Detail is null ? "" : ": ")}{gap.Detail}")
         );
+
+    /// <summary>A failover of such a site would leave its fences, revocations and expiry events behind.</summary>
+    private static async Task<Failure?> RejectBelowFloorAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string site
+    ) =>
+        (await client.GetStatusAsync(context.Cancellation)).StateVersion is < UpgradeState.Floor and var version
+            ? new Failure(
+                ExitCodes.Rejected,
+                "state-version",
+                $"the site {site} has state version {version}, but this release needs at least {UpgradeState.Floor}",
+                "Finish its upgrade, or use the raftctl of the release that it runs."
+            )
+            : null;
 
     /// <param name="Failure">Why the sites can't be compared; null if they were.</param>
     internal sealed record Result(Failure? Failure)

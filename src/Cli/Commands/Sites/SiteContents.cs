@@ -27,8 +27,6 @@ internal sealed record SiteContents(
     /// <summary>A node lists at most this many rows of a lease.</summary>
     private const int MaxLeaseRows = 1000;
 
-    public int? StateVersion { get; private init; }
-
     /// <summary>The <see cref="AccessText"/> of each role of etcd's API.</summary>
     public Dictionary<string, string> Roles { get; private init; } = [];
 
@@ -91,7 +89,6 @@ internal sealed record SiteContents(
             await ForEachAsync(tokens, token => client.Tokens.ExportAsync(token.Name, stop))
         )
         {
-            StateVersion = (await client.GetStatusAsync(stop)).StateVersion,
             Roles = roles.ToDictionary(
                 static row => row.Key,
                 static row => AccessText.Of(JsonElement.Parse(row.Value.Span))
