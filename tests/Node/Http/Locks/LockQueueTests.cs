@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Leases;
 using static RaftCluster.Tests.Node.Http.LockCalls;
 
 namespace RaftCluster.Tests.Node.Http.Locks;
@@ -163,17 +164,14 @@ public sealed class LockQueueTests
     [Fact]
     public async Task Release_grants_nothing_to_a_waiter_that_is_known_to_be_gone()
     {
-        await using var node = await TestNode.LeaderAsync();
+        await using var node = await TestNode.LeaderAsync(time: new FakeTimeProvider(DateTimeOffset.UtcNow));
         await AcquireAsync(node, "x");
         using var leaving = new CancellationTokenSource();
         var left = await WaitingAsync(node, node, "y", leaving: leaving);
         var next = await WaitingAsync(node, node, "z");
         await leaving.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => left);
-        await Eventually.HoldsAsync(
-            "y is gone",
-            () => node.Services.Locks.Visits.IsGone("a", "y") || !Waiters(node).Contains("y")
-        );
+        await Eventually.HoldsAsync("y is gone", () => node.Services.Locks.Visits.IsGone("a", "y"));
 
         var released = await node.SendAsync("DELETE", "/v1/locks/a?owner=x");
 
@@ -183,22 +181,35 @@ public sealed class LockQueueTests
     [Fact]
     public async Task Waiter_that_asks_again_under_its_name_keeps_its_place()
     {
-        await using var node = await TestNode.LeaderAsync();
+        var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
+        await using var node = await TestNode.LeaderAsync(time: time);
+        var visits = node.Services.Locks.Visits;
         await AcquireAsync(node, "x");
         using var leaving = new CancellationTokenSource();
         var broken = await WaitingAsync(node, node, "y", leaving: leaving);
         var behind = await WaitingAsync(node, node, "z");
         await leaving.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => broken);
+        await Eventually.HoldsAsync("y is gone", () => visits.IsGone("a", "y"));
 
         var again = node.SendAsync("PUT", "/v1/locks/a?owner=y&wait=1h");
+        await Eventually.HoldsAsync("y is back", () => !visits.IsGone("a", "y"));
+
         // The grace of the broken request is over when another that broke later has lost its place.
         await AcquireAsync(node, "x", "b");
         using var other = new CancellationTokenSource();
         var given = await WaitingAsync(node, node, "w", leaving: other, name: "b");
         await other.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => given);
-        await node.WhenRowsAsync("nobody waits for b", () => Row(node, "b")!.Waiters.IsEmpty);
+        await Eventually.HoldsAsync("w is gone", () => visits.IsGone("b", "w"));
+        await Eventually.HoldsAsync(
+            "nobody waits for b",
+            () =>
+            {
+                time.Advance(LockVisits.Grace / 10);
+                return Row(node, "b")!.Waiters.IsEmpty;
+            }
+        );
 
         Assert.Equal(["y", "z"], Waiters(node));
         await node.SendAsync("DELETE", "/v1/locks/a?owner=x");

@@ -37,8 +37,12 @@ internal sealed partial class TestConsensus
             );
         }
 
-        heir.Lead();
-        Leadership = new LeadershipInfo(Role.Follower, heir._self, heir.Leadership.Term);
+        lock (_applying)
+        {
+            heir.Lead();
+            Leadership = new LeadershipInfo(Role.Follower, heir._self, heir.Leadership.Term);
+        }
+
         return Result(new LeadershipResult.Done(heir._self));
     }
 

@@ -80,7 +80,13 @@ internal sealed partial class TestConsensus(
         get => _leadership;
         set
         {
-            _leadership = value;
+            // In Raft, the next leader has every entry that was applied anywhere. Here the leader applies an entry
+            // first, so it steps down only after it has passed that entry on.
+            lock (_applying)
+            {
+                _leadership = value;
+            }
+
             Changed.Raise();
         }
     }
@@ -220,39 +226,41 @@ internal sealed partial class TestConsensus(
             return answer;
         }
 
-        if (Leadership.Role != Role.Leader)
+        Proposal proposal;
+        lock (_applying)
         {
-            return new Proposal.NotLeader();
+            if (Leadership.Role != Role.Leader)
+            {
+                return new Proposal.NotLeader();
+            }
+
+            proposal = Commit(transaction, durability, origin);
         }
 
-        var proposal = Commit(transaction, durability, origin);
         await (AfterProposal?.Invoke() ?? Task.CompletedTask);
         return proposal;
     }
 
     private Proposal Commit(ReadOnlyMemory<byte> transaction, Durability durability, ProposalOrigin? origin)
     {
-        lock (_applying)
+        var pending = new PendingProposal(transaction, durability) { WorstCost = EntryCost.Unbounded };
+        if (Room?.Admit([pending], isApplied: true) > 0 && pending.Rejection is { } refusal)
         {
-            var pending = new PendingProposal(transaction, durability) { WorstCost = EntryCost.Unbounded };
-            if (Room?.Admit([pending], isApplied: true) > 0 && pending.Rejection is { } refusal)
-            {
-                return refusal;
-            }
-
-            Proposed++;
-            var entry = Compose([transaction], origin is null ? [] : [new AttemptTag(0, origin.Attempt, origin.Part)]);
-            var index = _log.Count + 1;
-            var outcome = Apply(index, Leadership.Term, entry)[0];
-            foreach (var follower in Peers.Where(peer => !peer.IsCutOff))
-            {
-                Pass(follower);
-            }
-
-            return durability == Durability.Leader
-                ? new Proposal.Accepted(index, Leadership.Term)
-                : new Proposal.Done(outcome, index, Leadership.Term, durability != Durability.All || EveryVoterHasIt);
+            return refusal;
         }
+
+        Proposed++;
+        var entry = Compose([transaction], origin is null ? [] : [new AttemptTag(0, origin.Attempt, origin.Part)]);
+        var index = _log.Count + 1;
+        var outcome = Apply(index, Leadership.Term, entry)[0];
+        foreach (var follower in Peers.Where(peer => !peer.IsCutOff))
+        {
+            Pass(follower);
+        }
+
+        return durability == Durability.Leader
+            ? new Proposal.Accepted(index, Leadership.Term)
+            : new Proposal.Done(outcome, index, Leadership.Term, durability != Durability.All || EveryVoterHasIt);
     }
 
     /// <summary>Commits one entry of these transactions.</summary>
