@@ -71,7 +71,12 @@ public sealed class UpgradeStateTests
         {
             var version = UpgradeState.Floor - (name == below ? 1 : 0);
             _ = node.On("GET", "/v1/sites", 200, $$"""{"name":"{{name}}","items":[{"name":"{{other}}"}]}""")
-                .On("GET", "/v1/cluster", 200, $$"""{"node":"n1","role":"leader","stateVersion":{{version}}}""");
+                .On(
+                    "GET",
+                    "/v1/cluster",
+                    200,
+                    $$"""{"node":"n1","role":"leader","stateVersion":{{version}},"members":[]}"""
+                );
         }
 
         var prompt = new Prompt { Endpoints = eu.Url };
