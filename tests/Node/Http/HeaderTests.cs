@@ -47,7 +47,7 @@ public sealed class HeaderTests
             (answer["Raft-Node"], answer["Raft-Leader"], answer["Raft-Role"], answer["Raft-Term"])
         );
         Assert.Equal(node.Store.Applied.Revision, answer.Revision);
-        Assert.Equal(TestNode.History.At(node.Store.Applied.Revision).ToString(), answer["Raft-Session"]);
+        Assert.Equal(TokenAt(node, answer.Revision).ToString(), answer["Raft-Session"]);
     }
 
     [Fact]
@@ -85,7 +85,7 @@ public sealed class HeaderTests
         }
 
         Assert.True(SessionToken.TryParse((await node.PutAsync("a", "w"))["Raft-Session"], out var token));
-        Assert.Equal(new SessionToken(TestNode.ClusterId, 1, 2), token);
+        Assert.Equal(TokenAt(node, 2), token);
     }
 
     [Fact]
@@ -98,4 +98,7 @@ public sealed class HeaderTests
             (await node.PutAsync("a", "v", "Raft-Revision: 7", "Raft-Leader: n9", "Raft-Term: x")).Status
         );
     }
+
+    private static SessionToken TokenAt(TestNode node, long revision) =>
+        new(TestNode.ClusterId, Epoch: 1, revision, node.Store.Timelines.At(revision).Timeline);
 }

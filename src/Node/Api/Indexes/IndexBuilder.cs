@@ -11,8 +11,8 @@ namespace RaftCluster.Node.Api;
 /// two jobs, in short steps that each go through the Raft log, so that another write waits for one step at most.
 /// <para>
 /// A build adds the entries of the rows that existed before the index. It is a <see cref="SortedBuild"/> where
-/// possible. Otherwise it takes the rows in the order of their keys, which needs no memory, no file and no new state
-/// version, and stores its progress in the index (<c>Next</c>).
+/// possible. Otherwise it takes the rows in the order of their keys, which needs no memory and no file, and stores its
+/// progress in the index (<c>Next</c>).
 /// </para>
 /// <para>
 /// A sweep removes stale entries. A large range delete removes its rows at once, leaves their entries behind, and

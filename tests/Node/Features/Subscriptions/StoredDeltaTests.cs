@@ -65,7 +65,12 @@ public sealed class StoredDeltaTests : IAsyncLifetime
         await BeginAsync();
         var held = await WorkAsync();
         _node.Consensus.LoseLeader();
-        var whole = new Operation.SaveProgress("s", ProgressPart.Position, ProgressIn(_node.Store).ToArray());
+        var whole = new Operation.SaveProgress(
+            "s",
+            ProgressPart.Position,
+            ProgressIn(_node.Store).ToArray(),
+            Definition: Operation.SaveProgress.AnyDefinition
+        );
         _node.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of(whole)));
         Assert.Equal(1, StoredFormat());
 

@@ -154,7 +154,8 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
         await _node.ExpectAsync(200, "POST", $"{One}/replay", """{"from":1}""", _reader);
         await _node.ExpectAsync(200, "PUT", One, """{"owner":"reader",""" + Queue[1..], Admin);
 
-        Assert.Equal([$"{put.Revision}-0-3f9c"], (await TakeAsync(One)).Ids);
+        var suffix = 0x3f9c ^ (_node.Store.Timelines.At(put.Revision).Timeline >> 48);
+        Assert.Equal([$"{put.Revision}-0-{suffix:x4}"], (await TakeAsync(One)).Ids);
     }
 
     [Fact]

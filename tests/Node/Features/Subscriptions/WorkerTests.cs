@@ -22,7 +22,7 @@ public sealed class WorkerTests
 
         var one = Assert.Single(taken.Events);
         Assert.Equal(
-            ($"{revision}-0-0000", "insert jobs/a", "30s"),
+            (IdOf(node, revision, 0), "insert jobs/a", "30s"),
             (one.Text("id"), Show(one), taken.Json.Text("until"))
         );
         Assert.Equal(("", "2"), (one.Text("before"), one.GetProperty("after").Text("value")));
@@ -158,7 +158,7 @@ public sealed class WorkerTests
         // A range's position counts the row before the prefix too.
         var (op, offset) = isDelete ? ("delete", 1) : ("snapshot", 0);
         Assert.Equal(
-            Enumerable.Range(0, Rows).Select(at => $"{op} k/b{at:D4} {revision}-{at + offset}-0000"),
+            Enumerable.Range(0, Rows).Select(at => $"{op} k/b{at:D4} {IdOf(leader, revision, at + offset)}"),
             events.Select(one => $"{Show(one)} {one.Text("id")}").Order(StringComparer.Ordinal)
         );
         await follower.TakesNothingAsync();
@@ -192,7 +192,7 @@ public sealed class WorkerTests
 
         await RefusedAsync(409, $$"""{"claim":9,"done":["{{one.Ids[0]}}"]}""", "never issued claim 9");
         await RefusedAsync(409, $$"""{"claim":1,"done":["{{one.Ids[0]}}","{{other.Ids[0]}}"]}""", "does not hold");
-        await RefusedAsync(409, """{"claim":1,"done":["99-0-0000"]}""", "does not hold");
+        await RefusedAsync(409, $$"""{"claim":1,"done":["{{IdOf(node, 99, 0)}}"]}""", "does not hold");
         await RefusedAsync(400, """{"claim":1,"done":["2-0-ffff"]}""", "before a restore");
         await node.ExpectAsync(
             200,
@@ -284,5 +284,11 @@ public sealed class WorkerTests
         from.Consensus.LoseLeader();
         to.Consensus.Lead();
         from.Consensus.Follow(to.Consensus, to.Self);
+    }
+
+    private static string IdOf(TestNode node, long revision, int position)
+    {
+        var seed = node.Consensus.HistoryId ^ node.Store.Timelines.At(revision).Timeline;
+        return $"{revision}-{position}-{System.IO.Hashing.XxHash3.HashToUInt64("s"u8, (long)seed):x16}";
     }
 }

@@ -139,7 +139,7 @@ public sealed class IndexTests
         await node.FillAsync("r", 1200, at => $$"""{"u":"{{at}}"}""");
         Assert.Equal("building", (await node.IndexAsync("u", unique: true, "u")).Json.State());
         await using var first = new IndexBuilder(node.Services);
-        node.PreventSorting();
+        await node.StopSortingAsync(first);
 
         await first.StepAsync(Cancellation);
 
@@ -153,11 +153,11 @@ public sealed class IndexTests
         node.Consensus.BeforeProposal = async () =>
         {
             node.Consensus.BeforeProposal = null;
-            node.Consensus.VotersLowOnSpace = [];
             await node.RowAsync("r0200", """{"u":"changed"}""");
             await node.RowAsync("r0200a", """{"u":"200"}""");
             await node.SendAsync("DELETE", "/v1/tables/t/rows/r0201");
         };
+        await first.StepAsync(Cancellation);
         await node.FinishAsync();
 
         Assert.Equal("r0200a", await node.KeysAsync("index=u&where=u:eq:200"));
@@ -192,7 +192,10 @@ public sealed class IndexTests
         await node.IndexAsync("u", unique: true, "u");
         await node.FillAsync("r", 1100, at => $$"""{"u":"{{at}}"}""");
 
+        // A delete of the table's last rows would empty the index at once.
+        await node.RowAsync("z", """{"u":"z"}""");
         await node.SendAsync("DELETE", "/v1/tables/t/rows?prefix=r");
+        await node.SendAsync("DELETE", "/v1/tables/t/rows/z");
 
         Assert.Equal(1100, (await node.StateAsync("u")).GetProperty("rows").GetInt32());
         Assert.Equal(201, (await node.RowAsync("a", """{"u":"5"}""")).Status);

@@ -98,10 +98,10 @@ public sealed class SortedBuildTests
     {
         await using var node = await StartAsync(unique: true);
         await using var first = new IndexBuilder(node.Services);
-        node.PreventSorting();
+        await node.StopSortingAsync(first);
         await first.StepAsync(Cancellation);
-        node.Consensus.VotersLowOnSpace = [];
-        await first.StepAsync(Cancellation);
+        await using var second = new IndexBuilder(node.Services);
+        await second.StepAsync(Cancellation);
         Assert.Equal(IndexBuilder.KeysPerStep + SortedBuild.EntriesPerStep, await EntriesAsync(node));
         var revision = node.Store.Applied.Revision;
 

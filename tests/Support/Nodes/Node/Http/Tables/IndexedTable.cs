@@ -19,14 +19,20 @@ internal static class IndexedTable
         return node;
     }
 
-    /// <summary>Reports a low disk, on which a build does not sort, but goes by the order of the rows.</summary>
-    public static void PreventSorting(this TestNode node) =>
-        node.Consensus.VotersLowOnSpace = [
-            new(new ConfiguredMember(node.Self, MemberRole.Voter, Promotion.Auto), 1, TimeSpan.Zero)
-            {
-                DiskSpace = new PeerDiskSpace(0, IsLow: true),
-            },
+    /// <summary>Has a builder's sort meet a low disk, so that it continues in the order of the rows.</summary>
+    public static async Task StopSortingAsync(this TestNode node, IndexBuilder builder)
+    {
+        node.Consensus.Answer = static _ => new Proposal.Overloaded();
+        await builder.StepAsync(TestContext.Current.CancellationToken);
+        var self = new ConfiguredMember(node.Self, MemberRole.Voter, Promotion.Auto);
+        node.Consensus.VotersLowOnSpace =
+        [
+            new(self, 1, TimeSpan.Zero) { DiskSpace = new PeerDiskSpace(0, IsLow: true) },
         ];
+        await builder.StepAsync(TestContext.Current.CancellationToken);
+        node.Consensus.VotersLowOnSpace = [];
+        node.Consensus.Answer = null;
+    }
 
     public static Task<Answer> DefineAsync(this TestNode node, string more = "") =>
         node.SendAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{Columns}}{{more}}]}""");
