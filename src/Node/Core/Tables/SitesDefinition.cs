@@ -149,23 +149,6 @@ internal static class SitesDefinition
         };
 
     /// <summary>
-    /// The format of the log entry that writes a definition of a table that is or was shared. It is the oldest format
-    /// that supports the definition.
-    /// </summary>
-    public static byte EntryFormatOf(TableDefinition definition) =>
-        Math.Max(FormatOfSharing(definition), definition.StateVersionOfColumns);
-
-    private static byte FormatOfSharing(TableDefinition definition) =>
-        definition switch
-        {
-            // Merged columns in a table that is not shared need the format that has the uploads of devices.
-            { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge } => EntryFormats.OfUploads,
-            { Sharing.Changes: not null } => EntryFormats.OfUnitedDefinitions,
-            { Sharing.IsHeld: true } => EntryFormats.OfBlockedHomes,
-            _ => EntryFormats.OfSharedTables,
-        };
-
-    /// <summary>
     /// Writes the member <c>sites</c> of a shared table. With <paramref name="stored"/> it also writes the local
     /// metadata that only a stored definition has: <c>sharing</c>, or after its end <c>unshared</c>.
     /// </summary>

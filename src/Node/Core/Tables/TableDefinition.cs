@@ -141,10 +141,6 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// <summary>The type of a column; any, if there is none of this name.</summary>
     public ColumnKind TypeOf(string column) => IndexOf(column) is >= 0 and var at ? Columns[at].Type : ColumnKind.Any;
 
-    /// <summary>The oldest state version whose nodes know the types of all columns.</summary>
-    public byte StateVersionOfColumns =>
-        Columns.IsDefaultOrEmpty ? (byte)0 : Columns.Max(static column => column.Type.FirstStateVersion);
-
     /// <summary>The JSON value that readers see in rows older than a column; empty for none.</summary>
     public ReadOnlyMemory<byte> EarlierOf(string column) =>
         IndexOf(column) is >= 0 and var at ? Columns[at].ValueInOlderRows : default;
