@@ -1,6 +1,7 @@
 using System.Net;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Auditing;
+using RaftCluster.Node.Migrations;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 

@@ -277,7 +277,7 @@ internal sealed partial class BackupLocation : IDisposable
                 {
                     Warn(
                         $"only files dated after {start.Time:u} were considered. If the nodes' clocks were set back "
-                            + "further under a release before 0.7.0, find the newest revision with 'backup list', and "
+                            + "further, find the newest revision with 'backup list', and "
                             + "specify --to-revision"
                     );
                 }

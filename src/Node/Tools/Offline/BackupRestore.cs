@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text.Json;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
@@ -150,36 +149,26 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
 
         access?.MayMissRevocations |= location.LacksLaterFiles;
-        var stateVersion = access?.Store(last.StateVersion) ?? last.StateVersion;
+        access?.Store();
         var identity = NewIdentity(protection);
         var historyId = last.HistoryId == last.ClusterId ? null : last.HistoryId;
         var fork = new Fork(parent, position.Revision, access?.Known ?? [], historyId)
         {
             Timelines = Branch.Of(chain.Timelines.Values).RecordUpTo(position.Revision),
         };
-        var start = RecordFork(rowsFolder, identity, fork, access);
+        RecordFork(rowsFolder, identity, fork, access);
 
         // 4. Keep the new cluster from repeating the old one's numbers. Fences and lease ids derive from revisions: if
         // the backup ends at revision 100, the old cluster may have given out the fence 150. "start" is the position of
         // the rows after this step.
         var raises = SkipsRevisions || (RaisesRevision ?? last.EtcdClients);
         var now = TimeProvider.System.GetUtcNow();
-        if (SkipsRevisions)
-        {
-            start = RevisionRaise.SkipRevisions(rowsFolder, last.EtcdClients, now);
-            stateVersion = Math.Max(stateVersion, EntryFormats.OfSkippedRevisions);
-        }
-        else if (RevisionRaise.KeepsIdsApart(raises, stateVersion) || last.EtcdClients)
-        {
-            // This raises the revision, or else stores an offset for new ids if the state version allows one. It also
-            // records that etcd's clients have used the cluster.
-            start = RevisionRaise.Run(rowsFolder, last.EtcdClients, raises, now, stateVersion);
-        }
-
+        var start = SkipsRevisions
+            ? RevisionRaise.SkipRevisions(rowsFolder, last.EtcdClients, now)
+            : RevisionRaise.Run(rowsFolder, last.EtcdClients, raises, now);
         if (KeepsDeadlines)
         {
             start = RestoredDeadlines.Keep(rowsFolder, chain, position, now);
-            stateVersion = Math.Max(stateVersion, EntryFormats.OfLeaseCheckpoints);
         }
 
         // 5. Write Raft's files: the term, an empty log, the pointer to the rows, and the members.
@@ -192,13 +181,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             Reason: ""
         );
         pointer.Write(disk, folder.Path);
-        if (stateVersion > 0)
-        {
-            // Store the state version with the members, so that an older release neither opens these rows nor joins.
-            var self = Recovery.MemberAt(Node, Http, Peer);
-            var members = ClusterConfiguration.Initial([self]).WithStateVersion(stateVersion);
-            ConfigurationStore.Replace(disk, folder.Path, new ConfigurationAt(start.Index, start.Term, members));
-        }
+        Recovery.StoreOnlyMember(folder.Path, Recovery.MemberAt(Node, Http, Peer), start.Index, start.Term);
 
         return new Restored(position, identity, RaisedTo: raises ? start.Revision : null)
         {
@@ -208,15 +191,13 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         };
     }
 
-    private static AppliedPosition RecordFork(string folder, NodeIdentity identity, Fork fork, RestoredAccess? access)
+    private static void RecordFork(string folder, NodeIdentity identity, Fork fork, RestoredAccess? access)
     {
         using var rows = RowStore.Open(folder);
         foreach (var entry in Lineage.Record(Recovery.IncarnationOf(identity), fork, access?.Inherited ?? []))
         {
             RevisionRaise.Apply(rows, entry);
         }
-
-        return rows.Applied;
     }
 
     private static long CountSubscriptions(string dataFolder)

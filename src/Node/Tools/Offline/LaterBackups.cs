@@ -94,7 +94,7 @@ internal sealed class LaterBackups(
             (one.Cluster == restored.Last.Cluster || one.Cluster == newName)
             && (one.Epoch > 1 || lineage?.MayDescendFrom(one.Incarnation) == true);
 
-        // The files of older releases have no timelines.
+        // This is the only test for a file whose header has no timelines.
         bool Contradicts(LaterFile file) =>
             rows is not null && file.HistoryTime is { } time && !SharedRevisions.MayHave(rows, file.Revision, time);
     }

@@ -13,8 +13,8 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <remarks>
 /// Without that record, a later restore can't tell what an incarnation has revoked from what it never had. For example,
 /// a test copy is restored from Monday's backup, and the original creates a token on Tuesday. The copy's backups lack
-/// that token, just as if it had been deleted there. Older releases write no record, so <see cref="SharedRevisions"/>
-/// then looks for the fork.
+/// that token, just as if it had been deleted there. For rows without that record,
+/// <see cref="SharedRevisions"/> looks for the fork.
 /// </remarks>
 internal sealed class Lineage
 {

@@ -269,11 +269,6 @@ internal static class RecoverCommand
         {
             output.WriteLine($"Now {RevisionRaise.Describe(raised)}.");
         }
-        else if (!RevisionRaise.KeepsIdsApart(raises: false, folder.Members?.StateVersion ?? 0))
-        {
-            // With so old a state version, the new cluster may issue the old one's fences and lease ids again.
-            output.WriteLine($"Note that {RevisionRaise.IdReuseWarning}.");
-        }
 
         output.WriteLine($"The old files are kept in {Path.Combine(folder.Path, $"before-epoch-{identity.Epoch}")}.");
         output.WriteLine("NEVER START A NODE ON THE OTHER OLD DIRECTORIES AGAIN: they belong to the old cluster.");

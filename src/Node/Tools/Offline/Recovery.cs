@@ -8,6 +8,7 @@ using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Leaderless;
+using RaftCluster.Node.Migrations;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Shared;
@@ -166,10 +167,11 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             return $"these directories belong to different clusters: {string.Join("; ", clusters)}{advice}";
         }
 
-        if (KeepsDeadlines && !Writable.At(Newest.Members?.StateVersion ?? 0).LeaseCheckpoints)
+        // The new cluster gets this release's state version, which would hide that its rows need a later one.
+        if (folders.FirstOrDefault(folder => folder.Members?.StateVersion > EntryCodec.Format) is { } later)
         {
-            return $"{RestoredDeadlines.Option} needs state version {EntryFormats.OfLeaseCheckpoints}, because an "
-                + "older cluster saves no deadlines";
+            return $"{later.Path} has state version {later.Members!.StateVersion}, and this release supports up to "
+                + $"{EntryCodec.Format}: recover with the release that the cluster ran";
         }
 
         return Diverged is []
@@ -305,16 +307,15 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         // Write the identity before the rest. With the new cluster id the node can't talk to the old cluster, even if a
         // crash interrupts what follows.
         SmallFile.Replace(disk, Path.Combine(chosen.Path, SurvivingFolder.IdentityName), identity.ToJson());
-        ConfigurationStore.Replace(
-            disk,
-            chosen.Path,
-            new ConfigurationAt(
-                chosen.Last.Index,
-                chosen.Last.Term,
-                ClusterConfiguration.Initial([self]).WithStateVersion(chosen.Members?.StateVersion ?? 0)
-            )
-        );
+        StoreOnlyMember(chosen.Path, self, chosen.Last.Index, chosen.Last.Term);
         return identity;
+    }
+
+    /// <summary>Stores the members of a new cluster, which starts at the newest state version.</summary>
+    public static void StoreOnlyMember(string data, Member self, long index, long term)
+    {
+        var members = ClusterConfiguration.Initial([self]).WithStateVersion(EntryCodec.Format);
+        ConfigurationStore.Replace(LocalDisk.Instance, data, new ConfigurationAt(index, term, members));
     }
 
     /// <summary>Moves the trial's rows to where a repeated recovery finds them, and returns their name.</summary>
@@ -380,16 +381,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         DateTimeOffset now
     )
     {
-        var ancestry = Ancestry.Load(chosen.Path)!;
-        if (!raises && !MayHaveLeaderlessTables(chosen) && !trial.HasAccess)
-        {
-            // Only tables without a leader and tokens need the fork. There are none, so record that nothing is shared,
-            // which saves opening the rows.
-            ancestry.ForkedAt(revision: 0).Save(chosen.Path);
-            return null;
-        }
-
-        ancestry.ForkedAt(trial.Fork).Save(chosen.Path);
+        Ancestry.Load(chosen.Path)!.ForkedAt(trial.Fork).Save(chosen.Path);
         await using var storage = await OpenAsync(chosen, identity);
         RowReplay.Apply(storage.Rows, storage.Log, storage.Log.LastIndex);
 
@@ -407,8 +399,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             await RevisionRaise.AppendAsync(storage.Rows, storage.Log, entry);
         }
 
-        var stateVersion = storage.Newest.Configuration.StateVersion;
-        var raisedTo = await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, stateVersion, now);
+        var raisedTo = await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, now);
         if (KeepsDeadlines)
         {
             await RestoredDeadlines.KeepAsync(storage.Rows, storage.Log, identity.Epoch, now);
@@ -437,10 +428,6 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     /// <summary>The name under which its cluster's backups are kept.</summary>
     public static string IncarnationOf(NodeIdentity identity) =>
         new BackupOwner(identity.Cluster, identity.ClusterId, identity.Epoch, identity.Node).History;
-
-    private static bool MayHaveLeaderlessTables(SurvivingFolder chosen) =>
-        Writable.At(chosen.Members?.StateVersion ?? 0).Leaderless
-        || Directory.Exists(Path.Combine(chosen.Path, LocalReplica.FolderName));
 
     /// <summary>Builds a member from addresses that were already validated.</summary>
     public static Member MemberAt(string node, string http, string peer)

@@ -73,9 +73,6 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
 
     public bool HasEtcdClients { get; private set; }
 
-    /// <summary>Whether the rows or <see cref="LostAccessChanges"/> have a token, a role or an issuer.</summary>
-    public bool HasAccess { get; private set; }
-
     /// <summary>The changes of tokens, roles and issuers that a node has applied, and that are in no log.</summary>
     public byte[][] LostAccessChanges { get; private set; } = [];
 
@@ -202,7 +199,6 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         using var view = rows.Read();
         (Revision, HasEtcdClients) = (view.Position.Revision, Notes.HasEtcdClients(view));
         LostAccessChanges = AccessJournal.ChangesAfter(rows.Applied, AllStores);
-        HasAccess = LostAccessChanges is [_, ..] || InheritedAccess.Of(view) is [_, ..];
         if (skips.All(index => index > rows.Applied.Index))
         {
             Fork = BeforeSkips = Revision;

@@ -81,7 +81,7 @@ internal static class ReducedIssuer
         // Together, the two versions may exceed a limit, such as that of denied subjects.
         return IssuerDefinition.Parse(JsonElement.Parse(json.ToJsonString()), out var left) is { } error
             ? Reduction.Removal($"it can't be combined with its later version: {error.Path} {error.Detail}")
-            : new Reduction((issuer with { Definition = left, Keys = keys }).ToJson(), reasons, left.Format);
+            : new Reduction((issuer with { Definition = left, Keys = keys }).ToJson(), reasons);
 
         void Set(bool isReduced, string name, JsonNode? value, string reason)
         {

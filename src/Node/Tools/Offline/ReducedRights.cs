@@ -69,7 +69,7 @@ internal static class ReducedRights
             (left.Without != own.Without, "it may use fewer parts of the API"),
             (left.Limits != own.Limits, "it has lower limits")
         );
-        return new Reduction(left.ToJson(), reasons, left.Format);
+        return new Reduction(left.ToJson(), reasons);
 
         static string TextOf(Scope scope) => scope.ToString();
     }

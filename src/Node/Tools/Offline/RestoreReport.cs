@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Features.Backups;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -90,16 +89,6 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             output.WriteLine(
                 restore.SkipsRevisions ? RevisionRaise.DescribeSkip(raised) : RevisionRaise.Describe(raised)
             );
-        }
-        else if (!RevisionRaise.KeepsIdsApart(raises: false, chain.Last.StateVersion))
-        {
-            // Without a raise, an old state version lets the new cluster reuse the old one's fences and lease ids.
-            output.WriteLine(RevisionRaise.IdReuseWarning);
-        }
-
-        if (raisedTo is null && !Writable.At(chain.Last.StateVersion).OffsetKeys)
-        {
-            output.WriteLine(RevisionRaise.KeyReuseWarning);
         }
 
         // The operator has left the choice to the default, and the backup knows of no etcd client. Warn that one may

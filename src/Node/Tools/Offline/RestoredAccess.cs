@@ -173,36 +173,28 @@ internal sealed class RestoredAccess
     }
 
     /// <summary>Applies the reductions to the restored rows, as one more entry.</summary>
-    /// <returns>The state version that the rows need now.</returns>
-    public int Store(int stateVersion)
+    public void Store()
     {
-        // From this format on, the state machine itself records a revocation for the other sites.
-        var recordsAtSite = stateVersion >= EntryFormats.OfHandovers;
-        var format = Reduced
-            .Select(one => one.Format)
-            .Append(recordsAtSite ? EntryFormats.OfHandovers : EntryFormats.OfTransactions)
-            .Max();
         var changes = Reduced
             .Select(one => ChangeOf(one.Table, one.Name, one.Value))
-            .Concat(
-                recordsAtSite ? RevokedAtSite().Select(one => ChangeOf(SystemTables.Revoked, one.Key, one.Value)) : []
-            );
-        byte[][] transactions =
+            .Concat(RevokedAtSite().Select(one => ChangeOf(SystemTables.Revoked, one.Key, one.Value)));
+        ReadOnlyMemory<byte>[] transactions =
         [
             .. from ofTable in changes.GroupBy(change => change.Table)
             from some in ofTable.Chunk(Transaction.MaximumOperations)
-            select EntryCodec.EncodeTransactionWithFormat(format, Transaction.Of(some)),
+            select EntryCodec.EncodeTransaction(Transaction.Of(some)),
         ];
         if (transactions is [])
         {
-            return stateVersion;
+            return;
         }
 
+        // The entry's format decides its rules. By the newest, a revocation is recorded for the other sites too.
         using var rows = RowStore.Open(_folder);
-        RevisionRaise.Apply(rows, transactions);
+        var (last, id) = (rows.Applied, RequestId.From(Guid.NewGuid()));
+        var entry = EntryCodec.ComposeEntryForVersion(EntryCodec.Format, id, last.Time, transactions);
+        rows.Apply(last.Index + 1, Math.Max(1, last.Term), entry);
         _hasAddedRevision = true;
-        var isRecorded = format >= BackupHeader.FirstRecordedStateVersion;
-        return isRecorded ? Math.Max(stateVersion, format) : stateVersion;
     }
 
     public void Print(TextWriter output)
@@ -333,8 +325,7 @@ internal sealed record KnownAccess(string? History, long Revision, string Time);
 /// <summary>What is left of a token, a role or an issuer after a later version of it.</summary>
 /// <param name="Value">Its row; null if nothing is left.</param>
 /// <param name="Reasons">What it has lost, for the operator; empty if nothing.</param>
-/// <param name="Format">The oldest entry format whose readers understand the row.</param>
-internal sealed record Reduction(byte[]? Value, IReadOnlyList<string> Reasons, byte Format = 0)
+internal sealed record Reduction(byte[]? Value, IReadOnlyList<string> Reasons)
 {
     public static Reduction Removal(string reason) => new(Value: null, [reason]);
 

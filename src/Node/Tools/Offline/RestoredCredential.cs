@@ -23,8 +23,6 @@ internal sealed class RestoredCredential(InheritedAccess restored, bool mayBeUse
     /// <summary>What is left of its row; null if it is revoked.</summary>
     public byte[]? Value { get; private set; } = restored.Value;
 
-    public byte Format { get; private set; }
-
     public string[] Reasons { get; private set; } = [];
 
     /// <summary>Whether it has lost something that may never have been taken from it, or was given anew.</summary>
@@ -89,7 +87,7 @@ internal sealed class RestoredCredential(InheritedAccess restored, bool mayBeUse
                 var reasons = isGuess
                     ? [$"the backups can't tell whether {incarnation} has taken it away, or never had it as it is here"]
                     : loss.Reasons.Select(reason => where + reason + (isGiven is null ? MayBeGivenAnew : ""));
-                (Value, Format) = (loss.Value, loss.Format);
+                Value = loss.Value;
                 Reasons = [.. Value is null ? reasons : Reasons.Union(reasons)];
                 IsUncertain = isGuess || isGiven is null || (IsUncertain && Value is not null);
                 _repeated[incarnation] = change.Revision;

@@ -42,16 +42,6 @@ internal static class RevisionRaise
     /// <summary>Raises the revision and keeps the history. Only a restore takes it.</summary>
     public const string Skip = "--skip-revisions";
 
-    /// <summary>The warning for a restored cluster whose nodes add no offset to generated keys.</summary>
-    public const string KeyReuseWarning =
-        "below state version 7 generated keys may be issued a second time: if a table has \"key\":\"revision\", run "
-        + $"this command with {Skip}";
-
-    /// <summary>The warning for when <see cref="KeepsIdsApart"/> is false.</summary>
-    public const string IdReuseWarning =
-        "below state version 6 fences and ids of leases may be issued a second time: if you use locks, run this "
-        + $"command with {Raise}";
-
     /// <summary>The hint for a cluster that may have got its first etcd clients after the backup.</summary>
     public const string NoEtcdClients =
         "the backup records no use by etcd clients: if one connected after the backup, its watches miss changes "
@@ -108,20 +98,10 @@ internal static class RevisionRaise
     /// <summary>Applies the rest of a log, and then raises the revision or shifts the ids by one more entry.</summary>
     /// <param name="log">The node's log, all of which is treated as committed.</param>
     /// <returns>The new revision; null when it is not raised.</returns>
-    public static async Task<long?> RunAsync(
-        RowStore rows,
-        IRaftLog log,
-        bool raises,
-        int stateVersion,
-        DateTimeOffset now
-    )
+    public static async Task<long?> RunAsync(RowStore rows, IRaftLog log, bool raises, DateTimeOffset now)
     {
         RowReplay.Apply(rows, log, log.LastIndex);
-        if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
-        {
-            await AppendAsync(rows, log, changes);
-        }
-
+        await AppendAsync(rows, log, ChangesOf(rows, raises, now));
         return raises ? rows.Applied.Revision : null;
     }
 
@@ -139,14 +119,7 @@ internal static class RevisionRaise
     /// <summary>Raises the revision of rows that have no log yet, or shifts their ids.</summary>
     /// <param name="folder">The rows.</param>
     /// <param name="hasEtcdClients">Whether etcd's clients have used the cluster. The new one remembers that.</param>
-    /// <param name="stateVersion">The cluster's state version, from the backup's header.</param>
-    public static AppliedPosition Run(
-        string folder,
-        bool hasEtcdClients,
-        bool raises,
-        DateTimeOffset now,
-        int stateVersion = 0
-    )
+    public static AppliedPosition Run(string folder, bool hasEtcdClients, bool raises, DateTimeOffset now)
     {
         using var rows = RowStore.Open(folder);
         if (hasEtcdClients)
@@ -154,11 +127,7 @@ internal static class RevisionRaise
             Apply(rows, [EntryCodec.EncodeTransaction(Notes.RecordEtcdClients)]);
         }
 
-        if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
-        {
-            Apply(rows, changes);
-        }
-
+        Apply(rows, ChangesOf(rows, raises, now));
         return rows.Applied;
     }
 
@@ -188,29 +157,16 @@ internal static class RevisionRaise
         return replay.Position;
     }
 
-    /// <summary>
-    /// Whether the new cluster is certain not to reuse a fence or a lease id of the old one. That needs a raised
-    /// revision, or a state version whose nodes add the offset to their ids.
-    /// </summary>
-    public static bool KeepsIdsApart(bool raises, int stateVersion) => raises || Writable.At(stateVersion).IdOffset;
-
     /// <summary>The encoded transactions that raise the revision, or else set the offset for ids.</summary>
-    private static byte[][] ChangesOf(RowStore rows, bool raises, int stateVersion, DateTimeOffset now)
+    private static byte[][] ChangesOf(RowStore rows, bool raises, DateTimeOffset now)
     {
         using var view = rows.Read();
         var offset = Notes.IdOffsetOf(view);
         var target = TargetOf(view, now);
         if (!raises)
         {
-            // An id is the revision plus the offset, so this offset continues the ids at the target. The state version
-            // says what the nodes add it to: ids and generated keys, only ids, or nothing.
-            var shift = Notes.EncodeIdOffset(target - rows.Applied.Revision);
-            return Writable.At(stateVersion) switch
-            {
-                { OffsetKeys: true } => [shift, Notes.EncodeOffsetKeys()],
-                { IdOffset: true } => [shift],
-                _ => [],
-            };
+            // An id or a generated key is the revision plus the offset, so this offset continues them at the target.
+            return [Notes.EncodeIdOffset(target - rows.Applied.Revision), Notes.EncodeOffsetKeys()];
         }
 
         // The compaction does the raise. Ids are then high enough by themselves, so an earlier offset is reset.

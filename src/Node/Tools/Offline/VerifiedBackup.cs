@@ -129,12 +129,6 @@ internal static class VerifiedBackup
                     + (table.MayLackRows ? "; too few replicas responded, so rows may be missing" : "")
             );
         }
-
-        // 'raftctl undo' of releases before 0.8.0 reads these lines.
-        foreach (var table in leaderless.Where(table => table.IsMissing))
-        {
-            output.WriteLine($"missing    {table.Name}");
-        }
     }
 
     private static void Print(bool asJson, TextWriter output, Verified verified)
@@ -190,7 +184,7 @@ internal static class VerifiedBackup
             { IncompleteTables.IsDefaultOrEmpty: false } =>
                 $"; LOCAL, with too few replicas of {string.Join(", ", header.IncompleteTables)}: rows may be missing",
             { IncompleteTables.IsDefault: false } => "; LOCAL: rows may be missing",
-            // Earlier releases did not mark local backups, so this can't promise all rows.
+            // A stored local backup may lack the field incompleteTables, so this can't promise all rows.
             { HasLeaderlessRows: true } => "; with leaderless tables",
             _ => "",
         };

@@ -34,7 +34,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
         store.Do(Entries.Put("c", "1"));
         await BackupFiles.IncrementAsync(store, 2, First);
         store.Do(Entries.Delete("a"));
-        await BackupFiles.IncrementAsync(store, 4, Second, version: 5);
+        await BackupFiles.IncrementAsync(store, 4, Second);
         _reached = store.Applied;
     }
 
@@ -103,11 +103,11 @@ public sealed class BackupCommandTests : IAsyncLifetime
                 [new Member("n1", new Uri("http://127.0.0.1:9001"), new("127.0.0.1", 9002))]
             );
 
-            // One more entry records the fork.
-            Assert.Equal(_reached with { Index = _reached.Index + 1 }, storage.Rows.Applied);
-            Assert.Equal(5, storage.Newest.Configuration.StateVersion);
+            // Two more entries record the fork, and the offset of ids.
+            Assert.Equal(_reached with { Index = _reached.Index + 2 }, storage.Rows.Applied);
+            Assert.Equal(EntryCodec.Format, storage.Newest.Configuration.StateVersion);
             Assert.Equal(
-                (_reached.Index + 1, _reached.Term),
+                (_reached.Index + 2, _reached.Term),
                 (storage.Log.LastIndex, storage.Log.TermAt(storage.Log.LastIndex))
             );
             Assert.Equal(BackupFiles.Header.CurrentTerm, storage.Votes.Term);

@@ -36,16 +36,6 @@ public sealed class CrashedRevocationTests : IDisposable
     }
 
     [Fact]
-    public async Task Revocation_needs_no_journal_while_a_rollback_is_possible()
-    {
-        await CrashAsync(stateVersion: EntryFormats.OfAccessJournal - 1);
-        Array.ForEach(Directory.GetFiles(Data, "access.journal", SearchOption.AllDirectories), File.Delete);
-        await using var storage = await OpenAsync();
-
-        Assert.Equal("new", await AcceptedAsync(storage));
-    }
-
-    [Fact]
     public async Task Node_without_its_log_accepts_no_token_until_it_has_caught_up()
     {
         var entries = await CrashAsync();
@@ -127,7 +117,7 @@ public sealed class CrashedRevocationTests : IDisposable
 
     private Task<NodeStorage> OpenAsync() => NodeStorage.OpenAsync(Data, LostCluster.Members, segmentBytes: 1 << 16);
 
-    private async Task<byte[][]> CrashAsync(int stateVersion = EntryFormats.OfAccessJournal)
+    private async Task<byte[][]> CrashAsync()
     {
         Operation[] changes =
         [
@@ -137,7 +127,7 @@ public sealed class CrashedRevocationTests : IDisposable
             Create("old"),
         ];
         var entries = Array.ConvertAll(changes, one => EntryOf(1, EntryCodec.EncodeTransaction(Transaction.Of(one))));
-        var members = ClusterConfiguration.Initial(LostCluster.Members).WithStateVersion(stateVersion);
+        var members = ClusterConfiguration.Initial(LostCluster.Members).WithStateVersion(EntryCodec.Format);
         await LostCluster.MakeAsync(Data, "n1", term: 1, entries: 0);
         await using (var storage = await OpenAsync())
         {

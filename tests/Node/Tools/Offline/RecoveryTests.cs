@@ -3,6 +3,7 @@ using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Tools.Offline;
+using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.StateMachine;
 using ExitCode = RaftCluster.Node.ExitCode;
 
@@ -60,7 +61,6 @@ public sealed class RecoveryTests : IDisposable
         Assert.Equal((identity.Epoch + 1, identity.Node, identity.Cluster), (after.Epoch, after.Node, after.Cluster));
         Assert.NotEqual(identity.ClusterId, after.ClusterId);
         Assert.Equal(["n2=http://127.0.0.1:8002/127.0.0.1:7002"], after.Members);
-        Assert.Equal(before.Where(InLog), Files("n2").Where(InLog));
         Assert.Equal(
             identity.ToJson(),
             await File.ReadAllBytesAsync(
@@ -72,7 +72,12 @@ public sealed class RecoveryTests : IDisposable
 
         await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members);
         Assert.Equal("n2", Assert.Single(storage.Newest.Configuration.Members).Id);
-        Assert.Equal((9, 3), (storage.Log.LastIndex, storage.Votes.Term));
+
+        // Two more entries record the fork, and the offset of ids.
+        Assert.Equal((1, 11, 3), (storage.Log.FirstIndex, storage.Log.LastIndex, storage.Votes.Term));
+        using var replayed = RowStore.Open(_folder.Sub("replayed"));
+        RowReplay.Apply(replayed, storage.Log, last: 9);
+        Assert.Equal(9, replayed.Applied.Revision);
         Assert.Null(storage.RebuildReason);
     }
 
@@ -183,9 +188,6 @@ public sealed class RecoveryTests : IDisposable
         Assert.Equal(ExitCode.Usage, code);
         Assert.Contains(expected, error, StringComparison.Ordinal);
     }
-
-    private static bool InLog(KeyValuePair<string, string> file) =>
-        file.Key.Contains("/log/", StringComparison.Ordinal);
 
     private static async Task<(int Code, string Output, string Error)> RunAsync(params string[] words)
     {

@@ -14,7 +14,7 @@ public sealed partial class RestoredAccessTests
     private bool _savesTimelines = true;
 
     public static MatrixTheoryData<string, bool, bool> Branches =>
-        new(["archive", "files", "unnamed", "older release"], [false, true], [false, true]);
+        new(["archive", "files", "unnamed", "without timelines"], [false, true], [false, true]);
 
     public static MatrixTheoryData<bool, bool, int> Rollbacks => new([false, true], [false, true], [0, 1, 2]);
 
@@ -27,7 +27,7 @@ public sealed partial class RestoredAccessTests
     {
         var ofMain = BackupFiles.Header with { HistoryId = "4444444444444444" };
         var ofBranch = ofMain with { Branch = form is "archive" or "files" ? "0e1e2e3e" : null };
-        _savesTimelines = form != "older release";
+        _savesTimelines = form != "without timelines";
         Write(_live, [.. Names("in-branch in-main kept").Select(name => Put(Tokens, name, Writer))]);
         await SaveAsync(_live, ofMain);
         using var rolledBack = RolledBack();
@@ -200,7 +200,7 @@ public sealed partial class RestoredAccessTests
     [Theory, InlineData(false), InlineData(true)]
     public async Task Secret_stays_revoked_although_its_revision_was_shifted(bool compacts)
     {
-        _stateVersion = 0;
+        _hasTimelines = false;
         Write(_live, Put(Tokens, "before", Writer));
         using var copy = UnrecordedCopy((await SaveAsync(_live)).File, Keep);
         Work(_live, compacts: false, writes: 2);

@@ -24,7 +24,7 @@ public sealed partial class RestoredAccessTests
     private const string Skip = "--skip-revisions";
 
     private long _clock;
-    private int _stateVersion = EntryFormats.OfHandovers;
+    private bool _hasTimelines = true;
 
     [Theory]
     [InlineData(Keep, true, true)]
@@ -37,7 +37,7 @@ public sealed partial class RestoredAccessTests
         bool compacts
     )
     {
-        _stateVersion = hasTimelines ? _stateVersion : 0;
+        _hasTimelines = hasTimelines;
         Write(_live, [.. Names("deleted granted lowered rotated").Select(name => Put(Tokens, name, Writer))]);
         using var copy = UnrecordedCopy((await SaveAsync(_live)).File, revisions);
         Write(_live, Put(Tokens, "new", Writer), Put(Issuers, "new", IssuerOf("'deny':[]")));
@@ -278,7 +278,7 @@ public sealed partial class RestoredAccessTests
         for (var seed = 0; seed < 40; seed++)
         {
             var random = new Random(seed);
-            _stateVersion = random.Next(3) == 0 ? 0 : EntryFormats.OfHandovers;
+            _hasTimelines = random.Next(3) != 0;
             using var parent = RowStore.Open(_folder.Sub($"parent{seed}"));
             Write(parent, Put("kv", "first", [1]), Put(Tokens, "kept", Writer));
             Change(parent, term: 1);
@@ -302,7 +302,7 @@ public sealed partial class RestoredAccessTests
                 !Losses(run, uncertain: false).Except(replaced).Except(deleted).Any(),
                 $"seed {seed}: {run.Output}"
             );
-            var mayDoubt = _stateVersion > 0 && revisions == Keep ? ofParent.Intersect(ofCopy) : own.Keys;
+            var mayDoubt = _hasTimelines && revisions == Keep ? ofParent.Intersect(ofCopy) : own.Keys;
             Assert.True(!Losses(run, uncertain: true).Except(mayDoubt).Any(), $"seed {seed}: {run.Output}");
             Array.ForEach([Data, _folder.Sub("archive")], folder => Directory.Delete(folder, recursive: true));
 
@@ -355,7 +355,10 @@ public sealed partial class RestoredAccessTests
     {
         ReadOnlyMemory<byte> transaction = EntryCodec.EncodeTransaction(Transaction.Of(changes));
         var id = RequestId.From(Guid.NewGuid());
-        var entry = EntryCodec.ComposeEntryForVersion(_stateVersion, id, _clock += 1000, [transaction]);
+        var entry = EntryCodec.ComposeEntryForVersion(EntryCodec.Format, id, _clock += 1000, [transaction]);
+
+        // The first byte is the entry's format. Entries of format 2 begin no timeline.
+        entry[0] = _hasTimelines ? entry[0] : (byte)2;
         rows.Apply(rows.Applied.Index + 1, Math.Max(term, rows.Applied.Term), entry);
     }
 
@@ -391,16 +394,16 @@ public sealed partial class RestoredAccessTests
     {
         var folder = _folder.Sub($"{Guid.NewGuid():n}");
         BackupFiles.Unpack(_folder.Sub(file), folder);
-        _ =
-            revisions == Skip
-                ? RevisionRaise.SkipRevisions(folder, hasEtcdClients: false, DateTimeOffset.UtcNow)
-                : RevisionRaise.Run(
-                    folder,
-                    hasEtcdClients: false,
-                    revisions == Raise,
-                    DateTimeOffset.UtcNow,
-                    _stateVersion
-                );
+        if (revisions == Skip)
+        {
+            RevisionRaise.SkipRevisions(folder, hasEtcdClients: false, DateTimeOffset.UtcNow);
+        }
+        else if (revisions == Raise || _hasTimelines)
+        {
+            // A release without timelines stored no offset for ids either.
+            RevisionRaise.Run(folder, hasEtcdClients: false, revisions == Raise, DateTimeOffset.UtcNow);
+        }
+
         return new Copy(folder, BackupFiles.Header with { ClusterId = "2222222222222222", Epoch = 2 });
     }
 }

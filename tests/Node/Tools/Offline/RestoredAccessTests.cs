@@ -300,10 +300,6 @@ public sealed partial class RestoredAccessTests : IDisposable
             (locked.MatchesSecret("secret"), locked.MatchesSecret("other"), locked.Roles.Length)
         );
 
-        // An older release must not open rows with a token that it would misread.
-        await using var storage = await NodeStorage.OpenAsync(Data, LostCluster.Members);
-        Assert.Equal(EntryFormats.OfCallerLimits, storage.Newest.Configuration.StateVersion);
-
         static TokenRow On(params string[] scopes) => _writer with { On = Scopes(scopes) };
     }
 
@@ -421,9 +417,9 @@ public sealed partial class RestoredAccessTests : IDisposable
     public async Task Later_revocation_of_a_later_token_stays_known_to_the_sites()
     {
         _live.Do(Put(Tokens, "kept", _writer.ToJson()));
-        await FullAsync("full", EntryFormats.OfHandovers);
+        await FullAsync("full");
         _live.Do(Put(SystemTables.Revoked, "token/later", """{"at":1}"""u8.ToArray()));
-        await BackupFiles.IncrementAsync(_live, since: 1, _folder.Sub("later.raftbackup"), EntryFormats.OfHandovers);
+        await BackupFiles.IncrementAsync(_live, since: 1, _folder.Sub("later.raftbackup"));
 
         await RestoreAsync("full.raftbackup");
 
@@ -496,8 +492,8 @@ public sealed partial class RestoredAccessTests : IDisposable
         await RestoreAsync("full.raftbackup", _folder.Sub("later"), "--to-revision", "1");
     }
 
-    private Task<BackupHeader> FullAsync(string name, int stateVersion = 0) =>
-        BackupFiles.FullAsync(_live, _folder.Sub($"{name}.copy"), _folder.Sub($"{name}.raftbackup"), stateVersion);
+    private Task<BackupHeader> FullAsync(string name) =>
+        BackupFiles.FullAsync(_live, _folder.Sub($"{name}.copy"), _folder.Sub($"{name}.raftbackup"));
 
     /// <summary>Saves a backup under the name that a node would give it.</summary>
     private async Task<(BackupHeader Header, string File)> ArchiveAsync(
@@ -514,8 +510,8 @@ public sealed partial class RestoredAccessTests : IDisposable
             CreatedAt = of == BackupFiles.Header ? UnixTime.FromMicroseconds(store.Applied.Time) : of.CreatedAt,
         };
         var header = since is null
-            ? await BackupFiles.FullAsync(store, $"{file}.copy", file, EntryFormats.OfHandovers, of)
-            : await BackupFiles.IncrementAsync(store, since.Value, file, EntryFormats.OfHandovers, of);
+            ? await BackupFiles.FullAsync(store, $"{file}.copy", file, of: of)
+            : await BackupFiles.IncrementAsync(store, since.Value, file, of: of);
         var name = Path.Combine("archive", PreparedBackup.NameOf(header));
         Directory.CreateDirectory(_folder.Sub("archive"));
         File.Move(file, _folder.Sub(name));

@@ -1,6 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Configurations;
-using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Tools.Offline;
@@ -77,9 +75,6 @@ public sealed class RestoredDeadlineTests
         }
 
         string[] words = ["--data", data, "--i-accept-data-loss", "--keep-deadlines"];
-        Assert.Equal(3, await RecoverCommand.RunAsync(words, TextWriter.Null, TextWriter.Null));
-        var members = ClusterConfiguration.Initial(LostCluster.Members).WithStateVersion(EntryCodec.Format);
-        ConfigurationStore.Replace(LocalDisk.Instance, data, new ConfigurationAt(2, 1, members));
 
         // Lease 2 has no saved deadline, so it may have been renewed until the first recovery.
         long? renewed = null;

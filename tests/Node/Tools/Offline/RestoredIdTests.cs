@@ -1,4 +1,6 @@
 using System.Collections.Immutable;
+using System.Formats.Tar;
+using System.IO.Compression;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log.Disk;
@@ -50,18 +52,15 @@ public sealed class RestoredIdTests : IDisposable
         Assert.Equal(held.Fence, held.Lease);
     }
 
-    [Theory]
-    [InlineData(5, false)]
-    [InlineData(6, true)]
-    [InlineData(7, true)]
-    public async Task Recovery_shifts_the_ids_unless_older_members_could_not(int stateVersion, bool shifts)
+    [Theory, InlineData(2), InlineData(EntryFormats.Floor)]
+    public async Task Recovery_shifts_ids_and_keys_at_any_stored_version(int stateVersion)
     {
         var data = _folder.Sub("data");
         await LostCluster.MakeAsync(data, "n1", term: 3, entries: 2);
         var members = ClusterConfiguration.Initial(LostCluster.Members).WithStateVersion(stateVersion);
         ConfigurationStore.Replace(LocalDisk.Instance, data, new ConfigurationAt(0, 0, members));
 
-        var said = await RunAsync(RecoverCommand.RunAsync, "--data", data, "--i-accept-data-loss");
+        await RunAsync(RecoverCommand.RunAsync, "--data", data, "--i-accept-data-loss");
 
         // A node that joins may replay the whole log, and must come to the same ids.
         await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members);
@@ -69,23 +68,62 @@ public sealed class RestoredIdTests : IDisposable
         RowReplay.Apply(joined, storage.Log, storage.Log.LastIndex);
         RowReplay.Apply(storage.Rows, storage.Log, storage.Log.LastIndex);
         var fence = Acquire(storage.Rows).Fence;
-        Assert.Equal((shifts, fence), (fence > Year2020, Acquire(joined).Fence));
-        Assert.Equal(!shifts, said.Contains("--raise-revision", StringComparison.Ordinal));
-        Assert.Equal(stateVersion, storage.Newest.Configuration.StateVersion);
+        Assert.Equal((true, fence), (fence > Year2020, Acquire(joined).Fence));
+        Assert.Equal(EntryCodec.Format, storage.Newest.Configuration.StateVersion);
         var key = GenerateKey(storage.Rows);
-        Assert.Equal((stateVersion >= 7, key), (key > Year2020, GenerateKey(joined)));
+        Assert.Equal((true, key), (key > Year2020, GenerateKey(joined)));
+    }
+
+    [Fact]
+    public async Task Recovery_rejects_a_directory_of_a_later_state_version()
+    {
+        var data = _folder.Sub("data");
+        await LostCluster.MakeAsync(data, "n1", term: 3, entries: 2);
+        var members = ClusterConfiguration.Initial(LostCluster.Members).WithStateVersion(EntryCodec.Format + 1);
+        ConfigurationStore.Replace(LocalDisk.Instance, data, new ConfigurationAt(0, 0, members));
+        using var said = new StringWriter();
+
+        var code = await RecoverCommand.RunAsync(["--data", data, "--i-accept-data-loss"], said, said);
+
+        Assert.Equal(ExitCode.DataFolder, code);
+        Assert.Contains($"has state version {EntryCodec.Format + 1}", said.ToString(), StringComparison.Ordinal);
+    }
+
+    [Theory, InlineData("backups"), InlineData("data")]
+    public async Task Sample_of_the_first_release_gets_the_newest_version(string sample)
+    {
+        await using (
+            var file = File.OpenRead(Path.Combine(Repository.Root, $"tests/Compatibility/0.1.0/{sample}.tar.gz"))
+        )
+        await using (var content = new GZipStream(file, CompressionMode.Decompress))
+        {
+            await TarFile.ExtractToDirectoryAsync(content, _folder.Path, false, TestContext.Current.CancellationToken);
+        }
+
+        await using var storage = sample == "data" ? await RecoverAsync("n1") : await RestoreAsync("full.raftbackup");
+
+        Assert.Equal(EntryCodec.Format, storage.Newest.Configuration.StateVersion);
+        Assert.InRange(storage.Rows.Applied.Revision, 100, 1000);
+        Assert.InRange(Acquire(storage.Rows).Fence, Year2020, LargestSafe);
+        Assert.InRange(GenerateKey(storage.Rows), Year2020, LargestSafe);
+
+        async Task<NodeStorage> RecoverAsync(string node)
+        {
+            await RunAsync(RecoverCommand.RunAsync, "--data", _folder.Sub(node), "--i-accept-data-loss");
+            return await NodeStorage.OpenAsync(_folder.Sub(node), LostCluster.Members);
+        }
     }
 
     [Theory]
-    [InlineData(7, "--keep-revision")]
-    [InlineData(7, "--raise-revision")]
-    [InlineData(6, "--skip-revisions")]
-    public async Task Generated_keys_go_on_above_those_of_the_lost_cluster(int stateVersion, string option)
+    [InlineData("--keep-revision")]
+    [InlineData("--raise-revision")]
+    [InlineData("--skip-revisions")]
+    public async Task Generated_keys_go_on_above_those_of_the_lost_cluster(string option)
     {
         using (var store = RowStore.Open(_folder.Sub("store")))
         {
             Assert.Equal(1, GenerateKey(store));
-            await SaveAsync(store, "first", stateVersion);
+            await SaveAsync(store, "first");
         }
 
         await using var restored = await RestoreAsync("first", option);
@@ -93,7 +131,10 @@ public sealed class RestoredIdTests : IDisposable
         var key = GenerateKey(restored.Rows);
         using var rows = restored.Rows.Read();
         Assert.InRange(key, Year2020, LargestSafe);
-        Assert.Equal((key, 7), (Notes.LastGeneratedKeyOf(rows), restored.Newest.Configuration.StateVersion));
+        Assert.Equal(
+            (key, (int)EntryCodec.Format),
+            (Notes.LastGeneratedKeyOf(rows), restored.Newest.Configuration.StateVersion)
+        );
     }
 
     [Fact]
@@ -242,7 +283,7 @@ public sealed class RestoredIdTests : IDisposable
 
     private static OperationResult.LockHeld Acquire(RowStore rows)
     {
-        var outcome = rows.Do(new Operation.AcquireLock("jobs", "me", 1000, Queue: false, ImmutableArray<Guard>.Empty));
+        var outcome = rows.Do(new Operation.AcquireLock("new", "me", 1000, Queue: false, ImmutableArray<Guard>.Empty));
         return Assert.IsType<OperationResult.LockHeld>(Assert.IsType<Outcome.Transacted>(outcome).Results[0]);
     }
 
@@ -256,8 +297,8 @@ public sealed class RestoredIdTests : IDisposable
         return output.ToString();
     }
 
-    private async Task SaveAsync(RowStore store, string name, int stateVersion = 6) =>
-        await BackupFiles.FullAsync(store, _folder.Sub($"{name}.copy"), _folder.Sub(name), stateVersion: stateVersion);
+    private async Task SaveAsync(RowStore store, string name) =>
+        await BackupFiles.FullAsync(store, _folder.Sub($"{name}.copy"), _folder.Sub(name));
 
     private async Task<NodeStorage> RestoreAsync(string name, params string[] words)
     {

@@ -336,7 +336,9 @@ public sealed class SalvageTests : IDisposable
         await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members);
         Assert.Null(storage.RebuildReason);
         var last = skipped.Contains(Last) ? Last - 1 : Last;
-        Assert.Equal((last + 1, last), (storage.Log.FirstIndex, storage.Rows.Applied.Index));
+
+        // Two more entries record the fork, and the offset of ids.
+        Assert.Equal((last + 1, last + 2), (storage.Log.FirstIndex, storage.Rows.Applied.Index));
         var survey = StoreSurvey.Of(storage.Folders.Current, TestContext.Current.CancellationToken);
         Assert.Equal(Last - skipped.Length, survey.Tables.Single().Rows);
         Assert.All(

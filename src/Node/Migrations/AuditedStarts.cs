@@ -1,8 +1,9 @@
 using System.Text.Json;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Platform.Configuration;
 
-namespace RaftCluster.Node.Core.Auditing;
+namespace RaftCluster.Node.Migrations;
 
 /// <summary>
 /// Finds out how a data directory was protected when its identity does not say so, because a release before 0.8.0 has
