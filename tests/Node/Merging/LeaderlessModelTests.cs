@@ -78,15 +78,7 @@ public sealed class LeaderlessModelTests
         private void Write(int place, RequestedWrite wanted)
         {
             var read = wanted.Context is { } context ? ReadContext.Read(context, []) : null;
-            var write = new VersionedWrite(
-                _table,
-                wanted with
-                {
-                    MayUseBranches = true,
-                },
-                _clock,
-                MaxItems: int.MaxValue
-            )
+            var write = new VersionedWrite(_table, wanted with { }, _clock, MaxItems: int.MaxValue)
             {
                 MergedRowContext = read,
                 ReplacedVersions = read?.Seen,

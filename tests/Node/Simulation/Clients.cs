@@ -58,7 +58,7 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
         }
 
         var write = new RowWrite(value, world.Now) { Replaces = ValuesOf(read) };
-        var wanted = new RequestedWrite { Context = read?.Context, MayUseBranches = true };
+        var wanted = new RequestedWrite { Context = read?.Context };
         if (value is not null)
         {
             wanted = wanted with { Value = Encoding.UTF8.GetBytes(value) };

@@ -81,8 +81,6 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
 
     public bool IsLeader => LeadsUntil > _world.Now;
 
-    public int StateVersion => EntryCodec.Format;
-
     private bool IsEnding => Time.HasEnded || IsStopping;
 
     public IReplicaLink? LinkTo(string id) =>

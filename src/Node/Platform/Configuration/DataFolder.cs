@@ -245,7 +245,7 @@ public sealed class DataFolder : IDisposable
     /// <summary>Writes the identity file again if it has changed since the claim, and returns whether it did.</summary>
     internal bool RestoreIdentity()
     {
-        // The file of an earlier release gets its checksum here, once the node has started with it.
+        // A file without a checksum gets one here, once the node has started with it.
         var claimed = _identityFile;
         _identityFile = NodeIdentity.WithChecksum(claimed);
         return SmallFile.Restore(LocalDisk.Instance, PathOf(IdentityName), _identityFile) && claimed == _identityFile;

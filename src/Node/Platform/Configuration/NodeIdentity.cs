@@ -52,7 +52,7 @@ public sealed record NodeIdentity
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Replica { get; init; }
 
-    /// <summary>Null before the first start, and if only a release before 0.8.0 has run the folder.</summary>
+    /// <summary>Null before the first start, and in a file that does not record it yet.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public LastStart? LastStart { get; init; }
 

@@ -15,14 +15,12 @@ internal sealed class AdmittedPeers
     private readonly ConcurrentDictionary<Peer, CertificateSet?> _peers = new();
 
     /// <summary>Records a connection during its handshake.</summary>
-    /// <param name="set">This node's own certificates.</param>
     /// <param name="sent">The chain that came with it.</param>
-    public void Add(CertificateSet set, X509Certificate presented, X509Chain? sent, Func<bool> isOpen, Action close)
+    public void Add(X509Certificate presented, X509Chain? sent, Func<bool> isOpen, Action close)
     {
-        // Copy the certificates, because they are disposed after the handshake. Add this node's own intermediate
-        // certificates, because a node of 0.7.0 that calls the HTTP port may send none.
+        // Copy the certificates, because they are disposed after the handshake.
         IEnumerable<X509Certificate2> intermediates = sent?.ChainPolicy.ExtraStore ?? [];
-        byte[][] copies = [.. intermediates.Concat(set.Context.IntermediateCertificates).Select(each => each.RawData)];
+        byte[][] copies = [.. intermediates.Select(each => each.RawData)];
         _peers[new Peer(presented.GetRawCertData(), copies, isOpen, close)] = null;
     }
 

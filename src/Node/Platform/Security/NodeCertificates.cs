@@ -193,7 +193,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
                         error = set.Validate(presented, chain) ?? CheckCaller(presented as X509Certificate2, to.Id, to);
                         if (error is null)
                         {
-                            _admitted.Add(set, presented!, chain, () => connection.CanRead, () => Close(connection));
+                            _admitted.Add(presented!, chain, () => connection.CanRead, () => Close(connection));
                         }
 
                         return error is null;
@@ -233,7 +233,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
     private void TrackNodeConnection(ConnectionContext connection, X509Certificate2 presented, X509Chain? sent)
     {
         var closed = connection.ConnectionClosed;
-        _admitted.Add(_files.Current, presented, sent, () => !closed.IsCancellationRequested, connection.Abort);
+        _admitted.Add(presented, sent, () => !closed.IsCancellationRequested, connection.Abort);
     }
 
     /// <summary>Ends an outgoing connection as if the other node had, so that its owner connects again.</summary>
@@ -280,26 +280,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
         return false;
     }
 
-    private bool IsNodeCertificate(X509Certificate2? presented, X509Chain? sent)
-    {
-        var set = _files.Current;
-        if (presented is null)
-        {
-            return false;
-        }
-
-        if (set.Validate(presented, sent) is null)
-        {
-            return true;
-        }
-
-        // As an HTTP client, a node of 0.7.0 may send no intermediate certificates. So try this node's own, which
-        // are usually the same. StatusOf returns the errors of the chain.
-        var errors = CertificateSet.StatusOf(presented, set.Authorities, [.. set.Context.IntermediateCertificates]);
-
-        // Name, if it is configured, is a DNS name that every node's certificate must have.
-        return errors.Length == 0 && (set.Name is null || MatchesHost(presented, set.Name));
-    }
+    private bool IsNodeCertificate(X509Certificate2? presented, X509Chain? sent) =>
+        _files.Current.Validate(presented, sent) is null;
 
     /// <summary>
     /// Logs a validation error and returns it. A repeat is not logged, because rejected peers keep retrying.

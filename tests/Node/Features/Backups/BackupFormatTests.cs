@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replay;
@@ -21,8 +22,40 @@ public sealed class BackupFormatTests : IDisposable
         Golden.Matches("increment-1.hex", await IncrementAsync());
 
     [Fact]
-    public async Task A_segment_has_the_bytes_of_format_4() =>
-        Golden.Matches("segment-4.hex", await IncrementAsync(BackupHeader.Segment));
+    public async Task Segment_is_read_with_and_without_compression()
+    {
+        var (stored, written) = (Stored("segment-4.hex"), await IncrementAsync(BackupHeader.Segment));
+        using var plain = BackupReader.Open(new MemoryStream(stored), "plain");
+        using var compressed = BackupReader.Open(new MemoryStream(written), "compressed");
+
+        Assert.Equal(stored[..(int)compressed.Offset], written[..(int)compressed.Offset]);
+        Assert.Equal(BackupFormat.CompressedPiece, written[compressed.Offset]);
+        Assert.Equal(plain.NextPiece(), compressed.NextPiece());
+    }
+
+    [Fact]
+    public void Stored_format_3_without_a_time_is_read()
+    {
+        using var read = new MemoryStream();
+        using var reader = BackupReader.Open(new MemoryStream(Stored("full-3.hex")), "b");
+
+        reader.ReadFiles(file => file.Name == ReplicasFile.Name ? read : Stream.Null);
+
+        Assert.Equal([1, 2, 3], read.ToArray());
+        Assert.Null(reader.LeaderlessReadAt);
+    }
+
+    [Fact]
+    public void Stored_term_is_read_under_both_names()
+    {
+        var json = System.Text.Encoding.UTF8.GetString(Header(new BackupFile("CURRENT", 16)).ToJson());
+        var renamed = System.Text.Encoding.UTF8.GetBytes(
+            json.Replace("currentTerm", "nodeTerm", StringComparison.Ordinal)
+        );
+
+        Assert.Contains("currentTerm", json, StringComparison.Ordinal);
+        Assert.Equal(json, System.Text.Encoding.UTF8.GetString(BackupHeader.Read(renamed).ToJson()));
+    }
 
     [Fact]
     public async Task Rows_without_a_leader_have_the_bytes_of_format_3()
@@ -34,11 +67,11 @@ public sealed class BackupFormatTests : IDisposable
             TestContext.Current.CancellationToken
         );
         using var writer = new BackupWriter(written);
-        using var copies = new BackupReplicas(new Pages([1, 2], [], [3]), file: null, TimeProvider.System);
-        var header = copies.AddTo(Header(new BackupFile("CURRENT", 16)));
+        var copies = new BackupReplicas(new Pages([1, 2], [], [3]), new FakeTimeProvider(BackupFiles.Header.CreatedAt));
+        var header = copies.AddTo(Header(new BackupFile("CURRENT", 16)) with { StateVersion = 10 });
         await BackupContent.WriteFullAsync(writer, header, _folder.Path, TestContext.Current.CancellationToken, copies);
         var whole = written.ToArray();
-        Golden.Matches("full-3.hex", whole);
+        Golden.Matches("full-3-timed.hex", whole);
 
         using var reader = BackupReader.Open(new MemoryStream(whole), "b");
         reader.ReadFiles(file => file.Name == ReplicasFile.Name ? read : Stream.Null);
@@ -160,6 +193,19 @@ public sealed class BackupFormatTests : IDisposable
         }
     }
 
+    /// <summary>The bytes of a golden file, which has their count, and then lines with an offset and bytes.</summary>
+    private static byte[] Stored(string name)
+    {
+        var lines = File.ReadAllLines(Path.Combine(Repository.Root, "tests/Node/Features/Backups/golden", name));
+        var bytes = new byte[int.Parse(lines[0].Split(' ')[0], System.Globalization.CultureInfo.InvariantCulture)];
+        foreach (var words in lines.Skip(1).Select(line => line.Split(' ')))
+        {
+            Convert.FromHexString(words[1]).CopyTo(bytes, Convert.ToInt32(words[0], fromBase: 16));
+        }
+
+        return bytes;
+    }
+
     private async Task<byte[]> FullAsync()
     {
         await File.WriteAllTextAsync(
@@ -224,7 +270,5 @@ public sealed class BackupFormatTests : IDisposable
 
         public IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(CancellationToken stop) =>
             pages.Select(page => new ReadOnlyMemory<byte>(page)).ToAsyncEnumerable();
-
-        public Task<ReplicasFile> SaveAsync(CancellationToken stop) => throw new NotSupportedException();
     }
 }

@@ -166,7 +166,8 @@ public sealed class IncrementTests : IDisposable
         using var store = RowStore.Open(folder.Sub("store"));
         // An increment does not say when the store's format was raised, and the formats keep versions in different
         // places.
-        store.DoEncoded(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfNewestStore, Transaction.Of()));
+        ReadOnlyMemory<byte> empty = EntryCodec.EncodeTransaction(Transaction.Of());
+        store.Apply(1, 1, EntryCodec.ComposeEntryForVersion(EntryCodec.Format, new RequestId(0, 1), time: 0, [empty]));
         for (var i = 0; i < 5; i++)
         {
             // The leases that random operations write as rows are 1 to 3: no other may get these numbers.

@@ -72,12 +72,13 @@ public sealed class LeavingTests
     }
 
     [Fact, Long]
-    public async Task Former_weight_is_not_stored_during_an_upgrade()
+    public async Task Stored_removal_without_a_former_weight_is_not_undone()
     {
         await using var cluster = await TestPlacement.StartAsync(4, 4);
-        cluster.StateVersion = 8;
-
-        await cluster[1].Node.PrepareLeavingAsync("n4", isAlive: true, Token);
+        await new PlacementRows(cluster[1].Store, cluster).ChangeSettingsAsync(
+            settings => settings.With("n4", settings.Of("n4") with { Weight = 0, IsLeaving = true }),
+            Token
+        );
 
         Assert.Equal(
             WeightRestoration.NotRecorded,

@@ -1,12 +1,13 @@
 using System.Text;
 using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage.Replicas;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Tests.Node.Features.Leaderless;
 
-/// <summary>
-/// Merged rows on copies that write side by side. A theory runs with branches, and in the form that 0.2.0 reads.
-/// </summary>
+/// <summary>Merged rows on copies that write side by side.</summary>
 public sealed class MergedValueTests
 {
     private const string Tags = """{"name":"tags","nullable":false,"type":"array","merge":"set","default":[]}""";
@@ -19,7 +20,7 @@ public sealed class MergedValueTests
     [Fact]
     public async Task Copy_that_was_set_back_and_is_alone_undoes_none_of_its_adds()
     {
-        await using var copies = Start(3, mayBranch: true, Stock, Tags);
+        await using var copies = Start(3, Stock, Tags);
         var add = new RequestedWrite
         {
             Steps = [new RowStep(StepKind.Add, "stock", "1"u8.ToArray())],
@@ -41,7 +42,7 @@ public sealed class MergedValueTests
     [Fact]
     public async Task Set_back_copy_in_a_majority_undoes_no_add_that_a_third_has()
     {
-        await using var copies = Start(3, mayBranch: true, Stock, Tags);
+        await using var copies = Start(3, Stock, Tags);
         RequestedWrite Add(int amount) =>
             new()
             {
@@ -62,12 +63,10 @@ public sealed class MergedValueTests
         await copies[2].HasAsync("k", Row(111));
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Four_clients_that_add_1_for_25_times_get_100(bool mayBranch)
+    [Fact]
+    public async Task Four_clients_that_add_1_for_25_times_get_100()
     {
-        await using var copies = Start(3, mayBranch, Stock, Tags);
+        await using var copies = Start(3, Stock, Tags);
         await copies[1].PutAsync("put", Row(0), _all);
         var add = new RequestedWrite
         {
@@ -95,12 +94,10 @@ public sealed class MergedValueTests
         Assert.Equal(Row(110), await copies[2].ValueAsync("added"));
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Put_counts_against_the_context_of_its_read(bool mayBranch)
+    [Fact]
+    public async Task Put_counts_against_the_context_of_its_read()
     {
-        await using var copies = Start(3, mayBranch, Stock, Tags);
+        await using var copies = Start(3, Stock, Tags);
         await copies[1].PutAsync("a", Row(10, "egg", "tea"));
         var context = Assert.IsType<RowOutcome.Found>(await copies[2].GetAsync("a")).Context;
 
@@ -114,7 +111,7 @@ public sealed class MergedValueTests
     [Fact]
     public async Task Puts_with_majorities_and_no_context_set_the_sum()
     {
-        await using var copies = Start(3, mayBranch: true, Stock, Tags);
+        await using var copies = Start(3, Stock, Tags);
         foreach (var key in Enumerable.Range(0, 10).Select(key => $"{key}"))
         {
             await Task.WhenAll(copies.Nodes.Select(node => node.PutAsync(key, Row(10))));
@@ -124,12 +121,10 @@ public sealed class MergedValueTests
         }
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Rows_made_anew_and_added_defaults_count_once(bool mayBranch)
+    [Fact]
+    public async Task Rows_made_anew_and_added_defaults_count_once()
     {
-        await using var copies = Start(2, mayBranch, Tags);
+        await using var copies = Start(2, Tags);
         await copies[1].PutAsync("grown", """{"tags":[]}""", _all);
         copies.Define(Definition(Stock, Tags));
         await copies[1].PutAsync("anew", Row(10, "old"), _all);
@@ -148,13 +143,13 @@ public sealed class MergedValueTests
             (await copies[1].ValueAsync("anew", _all), await copies[1].ValueAsync("grown", _all))
         );
         var record = copies[1].Node.Local.Open().Find(StorageKeys.Of(copies[1].Table.Created, "anew"u8));
-        Assert.Equal(mayBranch, ReplicaRecord.Read(record).Merged!.IsBranched);
+        Assert.True(ReplicaRecord.Read(record).Merged!.IsBranched);
     }
 
     [Fact]
     public async Task Expired_and_deleted_values_do_not_return_with_another_row()
     {
-        await using var copies = Start(2, mayBranch: true, Stock, Tags);
+        await using var copies = Start(2, Stock, Tags);
         copies[2].IsAway = true;
         await copies[1].PutAsync("expired", Row(5, "gone"), _alone, ttlMs: 3_600_000);
         await copies[1].PutAsync("deleted", Row(5, "gone"), _alone);
@@ -171,20 +166,47 @@ public sealed class MergedValueTests
     [Fact]
     public async Task Forms_with_and_without_branches_come_together()
     {
-        await using var copies = Start(2, mayBranch: false, Stock, Tags);
-        await copies[1].PutAsync("a", Row(10, "tea"), _all);
-        (copies[2].IsAway, copies[2].MayBranch) = (true, true);
-        await copies[1].PutAsync("a", Row(9, "tea", "jam"), _alone);
+        await using var copies = Start(2, Stock, Tags);
+        copies[2].IsAway = true;
+        var first = await StoreUnbranchedAsync(MergedRow.None, Row(10, "tea"), time: 1, copies[1], copies[2]);
+        await StoreUnbranchedAsync(first, Row(9, "tea", "jam"), time: 2, copies[1]);
         await copies[2].PutAsync("a", Row(9), _alone);
 
         copies[2].IsAway = false;
         Assert.Equal(Row(8, "jam"), await copies[1].ValueAsync("a", _all));
+
+        static async Task<MergedRow> StoreUnbranchedAsync(
+            MergedRow row,
+            string value,
+            uint time,
+            params TestHolder[] nodes
+        )
+        {
+            var table = nodes[0].Table;
+            var edit = new MergedEdit(row, new Stamp(1000 + time, Origin: 7, Number: time), table.Definition.Forms);
+            edit.Put(Encoding.UTF8.GetBytes(value), null);
+            row = edit.End(
+                new ReplicaValue(Created: 1, Writes: time, TtlMs: 0, Value: default).Encode(),
+                mayBranch: false
+            );
+            var record = ReplicaRecord.EncodeWithinLimits(RowVersions.Of(row), RowVersions.Of(row), false)!;
+            foreach (var node in nodes)
+            {
+                await node.Node.Local.OpenAsync(table.Created);
+                await node
+                    .Node.Local.Open()
+                    .ApplyAsync([new ReplicaWrite(StorageKeys.Of(table.Created, "a"u8), _ => record)]);
+            }
+
+            Assert.False(row.IsBranched);
+            return row;
+        }
     }
 
     [Fact]
     public async Task Context_that_is_ahead_of_the_copies_waits_for_them()
     {
-        await using var copies = Start(2, mayBranch: true, Stock, Tags);
+        await using var copies = Start(2, Stock, Tags);
         copies[2].IsAway = true;
         await copies[1].PutAsync("a", Row(10, "tea"), _alone);
         var context = Assert.IsType<RowOutcome.Found>(await copies[1].GetAsync("a", _alone)).Context;
@@ -202,7 +224,7 @@ public sealed class MergedValueTests
     [Fact]
     public async Task Deleted_and_expired_merged_rows_are_forgotten()
     {
-        await using var copies = Start(2, mayBranch: true, Stock, Tags);
+        await using var copies = Start(2, Stock, Tags);
         await copies[1].PutAsync("expired", Row(5, "gone"), ttlMs: 3_600_000);
         await copies[1].PutAsync("deleted", Row(5, "gone"));
         await copies[1].DeleteAsync("deleted");
@@ -232,7 +254,7 @@ public sealed class MergedValueTests
         string merged
     )
     {
-        await using var copies = Start(2, mayBranch: true, Column(before, "null"));
+        await using var copies = Start(2, Column(before, "null"));
         await copies[1].PutAsync("a", $$"""{"x":{{old}}}""", _all);
         copies.Define(Definition(Column(after, earlier)));
 
@@ -266,14 +288,5 @@ public sealed class MergedValueTests
     private static string Row(int stock, params string[] tags) =>
         $$"""{"stock":{{stock}},"tags":[{{string.Join(',', tags.Select(tag => $"\"{tag}\""))}}]}""";
 
-    private static TestCopies Start(int count, bool mayBranch, params string[] columns)
-    {
-        var copies = TestCopies.Start(count, Definition(columns));
-        foreach (var node in copies.Nodes)
-        {
-            node.MayBranch = mayBranch;
-        }
-
-        return copies;
-    }
+    private static TestCopies Start(int count, params string[] columns) => TestCopies.Start(count, Definition(columns));
 }

@@ -90,8 +90,9 @@ public sealed class MoveSafetyTests
                 ),
             ]);
 
+        var sender = new FrameSender("n1", cluster[3].HistoryId, default, default, Ancestry: null);
         var frame = ReplicaFrames
-            .EncodeRequests(new GossipState(cluster[3].Current).Encode(), requests)
+            .EncodeRequests(sender.EncodeAfter(new GossipState(cluster[3].Current).Encode()), requests)
             .AsMemory(Frame.HeadLength);
         var answering = source.RespondAsync(PeerChannel.CopyWrites, frame, Cancellation);
         try

@@ -158,9 +158,6 @@ internal sealed class TestHolder : IAsyncDisposable
 
     public int RecordBytes { get; set; } = 512 << 20;
 
-    /// <summary>Whether it writes merged rows as a cluster of state version 5 does.</summary>
-    public bool MayBranch { get; set; } = true;
-
     /// <summary>Sees each frame for it first, and may delay or lose it.</summary>
     public Func<PeerChannel, byte[], Task>? Arriving { get; set; }
 
@@ -273,16 +270,26 @@ internal sealed class TestHolder : IAsyncDisposable
             .GetFiles("*.sst")
             .Sum(file => file.Exists ? file.Length : 0);
 
-    /// <summary>Gathers the rows of all copies into a file, as for a backup.</summary>
-    public async Task<ReplicasFile> BackUpAsync() =>
-        await (await Node.StartBackupAsync(isLocal: false, Cancellation))!.SaveAsync(Cancellation);
+    /// <summary>Gathers the rows of all copies into a file, as a restore does, and returns its path.</summary>
+    public async Task<string> BackUpAsync()
+    {
+        var rows = await Node.StartBackupAsync(isLocal: false, Cancellation);
+        var path = Path.Combine(_data, "backup");
+        await using var file = File.Create(path);
+        await foreach (var page in rows!.ReadAsync(Cancellation))
+        {
+            await file.WriteAsync(page, Cancellation);
+        }
+
+        return path;
+    }
 
     /// <summary>Starts it anew in a folder that was made of a backup with some rows.</summary>
-    public async Task RestoreAsync(ReplicasFile copies)
+    public async Task RestoreAsync(string copies)
     {
         await LoseDiskAsync();
         File.Delete(Path.Combine(_data, "leaderless.made"));
-        File.Move(copies.Path, Path.Combine(_data, ReplicasFile.Restored));
+        File.Move(copies, Path.Combine(_data, ReplicasFile.Restored));
         Begin();
     }
 
@@ -308,16 +315,7 @@ internal sealed class TestHolder : IAsyncDisposable
         await WriteAsync(key, new RequestedWrite { Context = context }, terms);
 
     public async Task<RowOutcome> WriteAsync(string key, RequestedWrite write, RowOptions terms = default) =>
-        await Node.Rows.WriteAsync(
-            Table,
-            Encoding.UTF8.GetBytes(key),
-            write with
-            {
-                MayUseBranches = MayBranch,
-            },
-            terms,
-            Cancellation
-        );
+        await Node.Rows.WriteAsync(Table, Encoding.UTF8.GetBytes(key), write, terms, Cancellation);
 
     public async Task<RowOutcome> MoveExpiryAsync(string key, long ttlMs, RowOptions terms = default) =>
         await Node.Rows.MoveExpiryAsync(Table, Encoding.UTF8.GetBytes(key), ttlMs, terms, null, Cancellation);
@@ -403,8 +401,6 @@ internal sealed class TestHolder : IAsyncDisposable
     private sealed class FollowerLog : IPlacementLog
     {
         public bool IsLeader => false;
-
-        public int StateVersion => EntryCodec.Format;
 
         public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
             new(new Proposal.NotLeader());

@@ -22,8 +22,6 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
 
     public bool IsLeader { get; set; } = true;
 
-    public int StateVersion { get; set; } = EntryCodec.Format;
-
     /// <summary>Nodes that apply nothing any more.</summary>
     public IReadOnlyList<TestHolder> Lagging { get; set; } = [];
 
@@ -94,7 +92,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
             settings.Encode(),
             SystemTables.ContentType
         );
-        Apply(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfPlacement, Transaction.Of(put)));
+        Apply(EntryCodec.EncodeTransaction(Transaction.Of(put)));
     }
 
     /// <summary>Commits a configuration in which the first member is the only voter.</summary>

@@ -25,7 +25,6 @@ internal sealed class GuardedNode(TestNode node, string file) : IAsyncDisposable
                 Security = NodeSecurity.None with { Admins = admins },
             }
         );
-        node.Consensus.StateVersion = EntryCodec.Format;
         return new GuardedNode(node, file);
     }
 

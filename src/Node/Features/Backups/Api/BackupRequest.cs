@@ -10,11 +10,7 @@ internal static class BackupRequest
 
     /// <summary>Responds with an incremental backup, or with a full one if <paramref name="since"/> is null.</summary>
     /// <param name="since">The revision after which the incremental backup starts.</param>
-    /// <param name="supportsNewestFormat">
-    /// Whether the caller can read the newest backup format. An older caller gets the replicas of tables without a
-    /// leader as a file.
-    /// </param>
-    public static async ValueTask RunAsync(RequestContext request, long? since, bool supportsNewestFormat = false)
+    public static async ValueTask RunAsync(RequestContext request, long? since)
     {
         if (RequestAccess.CheckRight(request, Right.Admin) is { } forbidden)
         {
@@ -51,10 +47,7 @@ internal static class BackupRequest
             await PrepareAndRespondAsync(
                 request,
                 since,
-                new LeaderlessBackupOptions(
-                    IsLocal: request.Options.Consistency == ReadConsistency.Local,
-                    AsFile: !supportsNewestFormat
-                ),
+                new LeaderlessBackupOptions(IsLocal: request.Options.Consistency == ReadConsistency.Local),
                 deadline
             );
         }

@@ -23,9 +23,7 @@ internal static class BackupContent
     )
     {
         await writer.BeginAsync(header, token);
-
-        // The header may also list a file with the rows of tables without a leader, which is not in the checkpoint.
-        foreach (var file in header.Files.Where(file => file.Name != ReplicasFile.Name))
+        foreach (var file in header.Files)
         {
             await writer.WriteFileAsync(file, Path.Combine(folder, file.Name), token);
             if (verified is { IsFaulted: true })

@@ -20,19 +20,16 @@ namespace RaftCluster.Node.Features.Backups;
 /// </summary>
 internal static class BackupFormat
 {
-    /// <summary>Format 3 without some tables. Older releases reject it, and so can't take it for complete.</summary>
+    /// <summary>Format 3 without some tables.</summary>
     public const int Partial = 5;
 
-    /// <summary>
-    /// The format of segments: increments that leave out the rows of tables without a leader. It has a number of its
-    /// own so that older releases reject it. They would restore those tables as empty.
-    /// </summary>
+    /// <summary>The format of segments: increments that leave out the rows of tables without a leader.</summary>
     public const int OfSegments = 4;
 
     /// <summary>The format that streams the rows of tables without a leader in pieces (parts of kind 3).</summary>
     public const int WithLeaderlessPieces = 3;
 
-    /// <summary>The format that has those rows as a file.</summary>
+    /// <summary>The format that has those rows as a file. It is only read.</summary>
     public const int WithLeaderlessFile = 2;
 
     /// <summary>The format without rows of tables without a leader.</summary>

@@ -24,9 +24,6 @@ internal sealed record BackupHeader
     /// <summary>A small, frequent increment that leaves out the rows of tables without a leader.</summary>
     public const string Segment = "segment";
 
-    /// <summary>The oldest state version that a header records.</summary>
-    public const int FirstRecordedStateVersion = 5;
-
     /// <summary>A restore compares files that are near each other, and every segment pays for a longer list.</summary>
     private const int MaxTimelines = 8;
 
@@ -107,17 +104,11 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long CurrentTerm { get; init; }
 
-    /// <summary>
-    /// The state version that its rows need; 0 for one below <see cref="FirstRecordedStateVersion"/>.
-    /// </summary>
+    /// <summary>The state version that a reader needs; 0 if the header has none.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int StateVersion { get; init; }
 
-    /// <summary>
-    /// Used only in the file: if there is a <see cref="StateVersion"/>, <see cref="CurrentTerm"/> is stored under this
-    /// name instead. Nodes of release 0.2.0 can't use such rows, and reject the backup because they require
-    /// <c>currentTerm</c>. Clients of 0.2.0 don't read that member, so they can still save the backup.
-    /// </summary>
+    /// <summary>The name under which some stored headers have <see cref="CurrentTerm"/>. It is only read.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long NodeTerm { get; init; }
 
@@ -166,7 +157,7 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool RequiresClientCertificates { get; init; }
 
-    /// <summary>Whether the node had the production profile; null in a backup of a release before 0.8.0.</summary>
+    /// <summary>Whether the node had the production profile; null if the header does not say.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public bool? Production { get; init; }
 
@@ -174,14 +165,6 @@ internal sealed record BackupHeader
     [JsonIgnore]
     public bool HasLeaderlessRows =>
         Format is BackupFormat.WithLeaderlessFile or BackupFormat.WithLeaderlessPieces or BackupFormat.Partial;
-
-    /// <summary>
-    /// Whether the file may have parts of the kinds <see cref="BackupFormat.CompressedPiece"/> and
-    /// <see cref="BackupFormat.LeaderlessTime"/>. They depend on the state version, and need no format of their own: an
-    /// older node rejects that state version anyway, and clients read only the header.
-    /// </summary>
-    [JsonIgnore]
-    public bool AllowsNewParts => Writable.At(StateVersion).NewBackupParts;
 
     [JsonIgnore]
     public int Format =>
@@ -235,11 +218,7 @@ internal sealed record BackupHeader
             StateHash = position.StateHash.ToString(),
         };
 
-    public byte[] ToJson() =>
-        JsonSerializer.SerializeToUtf8Bytes(
-            StateVersion == 0 ? this : this with { CurrentTerm = 0, NodeTerm = CurrentTerm },
-            BackupJson.Default.BackupHeader
-        );
+    public byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes(this, BackupJson.Default.BackupHeader);
 
     /// <summary>Reads what <see cref="ToJson"/> wrote.</summary>
     /// <exception cref="JsonException">The header is invalid.</exception>

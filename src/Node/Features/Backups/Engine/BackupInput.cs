@@ -83,7 +83,7 @@ internal sealed record BackupInput(string Name, long Bytes, Func<Stream> OpenStr
     /// <summary>When its last leaderless row had been read; null if it does not record that.</summary>
     public DateTimeOffset? ReadLeaderlessTime(BackupHeader header)
     {
-        if (header is not { HasLeaderlessRows: true, AllowsNewParts: true })
+        if (!header.HasLeaderlessRows)
         {
             return null;
         }

@@ -124,7 +124,7 @@ internal sealed class BackupReader : IDisposable
             return NextPiece();
         }
 
-        if (kind == BackupFormat.CompressedPiece && Header.AllowsNewParts)
+        if (kind == BackupFormat.CompressedPiece)
         {
             return ReadCompressedPiece();
         }
@@ -234,7 +234,7 @@ internal sealed class BackupReader : IDisposable
     {
         Span<byte> kind = stackalloc byte[1];
         Read(kind, "the next part");
-        if (kind[0] == BackupFormat.LeaderlessTime && Header.AllowsNewParts)
+        if (kind[0] == BackupFormat.LeaderlessTime)
         {
             LeaderlessReadAt = UnixTime.FromMicroseconds(
                 BinaryPrimitives.ReadInt64LittleEndian(ReadPiece(sizeof(long)))

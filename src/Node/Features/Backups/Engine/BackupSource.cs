@@ -6,7 +6,6 @@ using RaftCluster.Node.Core.Membership;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Backups;
@@ -201,10 +200,9 @@ public sealed class BackupSource(
         caughtUpAt ??= time.GetUtcNow();
         var copy = await snapshots.TakeCopyAsync(token);
         var createdAt = TimeOf(copy.Position, caughtUpAt);
-        BackupReplicas? leaderlessRows = null;
         try
         {
-            leaderlessRows = await GatherLeaderlessRowsAsync(token, replicaOptions);
+            var leaderlessRows = await GatherLeaderlessRowsAsync(token, replicaOptions);
             var header = Header(BackupHeader.Full, createdAt)
                 .At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
             {
@@ -214,7 +212,7 @@ public sealed class BackupSource(
             return new PreparedBackup(
                 header,
                 snapshots.CopyRate,
-                new BackupResources(copy, leaderlessRows),
+                copy,
                 (writer, stop) =>
                     BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, leaderlessRows, copy.Verified)
             )
@@ -225,7 +223,6 @@ public sealed class BackupSource(
         }
         catch
         {
-            leaderlessRows?.Dispose();
             copy.Dispose();
             throw;
         }
@@ -233,10 +230,7 @@ public sealed class BackupSource(
 
     /// <summary>Takes a view, and prepares an increment up to its revision.</summary>
     /// <param name="since">The base revision: 0, or one that is still readable.</param>
-    /// <param name="leaderlessRows">
-    /// The rows of tables without a leader, from <see cref="GatherLeaderlessRowsAsync"/>. This method takes ownership
-    /// of them.
-    /// </param>
+    /// <param name="leaderlessRows">The result of <see cref="GatherLeaderlessRowsAsync"/>.</param>
     /// <param name="rejection">Why no increment is possible, if the result is null.</param>
     /// <param name="caughtUpAt">When the caller asked for the read index; null for now.</param>
     internal PreparedBackup? PrepareIncrement(
@@ -287,7 +281,6 @@ public sealed class BackupSource(
         rejection = RejectionOf(since, view);
         if (rejection is not null)
         {
-            leaderlessRows?.Dispose();
             view.Dispose();
             return null;
         }
@@ -298,7 +291,7 @@ public sealed class BackupSource(
         var backup = new PreparedBackup(
             header,
             snapshots.CopyRate,
-            new BackupResources(view, leaderlessRows, hold),
+            new BackupResources(view, hold),
             (writer, stop) => BackupContent.WriteIncrementAsync(writer, header, view, stop, leaderlessRows)
         )
         {
@@ -323,23 +316,15 @@ public sealed class BackupSource(
             return null;
         }
 
-        IReplicaRows? rows;
         try
         {
-            rows = await GatherLeaderlessRows(replicaOptions.IsLocal, token);
+            var rows = await GatherLeaderlessRows(replicaOptions.IsLocal, token);
+            return rows is null ? null : new BackupReplicas(rows, time);
         }
         catch (MissingReplicasException missing) when (replicaOptions.AllowsPartial)
         {
-            return new BackupReplicas(missing.ReadOthers(), file: null, time) { Missing = missing.Tables };
+            return new BackupReplicas(missing.ReadOthers(), time) { Missing = missing.Tables };
         }
-
-        if (rows is null)
-        {
-            return null;
-        }
-
-        var file = replicaOptions.AsFile ? await rows.SaveAsync(token) : null;
-        return new BackupReplicas(rows, file, time);
     }
 
     /// <summary>What a prepared backup holds until it is disposed.</summary>
@@ -353,13 +338,11 @@ public sealed class BackupSource(
     {
         var status = consensus.Status;
         using var rows = store.Read();
-        // A restored cluster starts with a low state version, but its shared tables may already use rules that need a
-        // higher one.
-        var version = Math.Max(status.StateVersion, SharedRows.UsesRulesV2(rows) ? EntryFormats.OfSharedExpiry : 0);
         return new BackupHeader
         {
             Kind = kind,
-            StateVersion = version < BackupHeader.FirstRecordedStateVersion ? 0 : version,
+            // A node below the floor makes backups too, and writes the same kinds of parts.
+            StateVersion = Math.Max(status.StateVersion, EntryFormats.Floor),
             EtcdClients = Notes.HasEtcdClients(rows),
             RequiresTokens = options.Security.Admins is not null,
             RequiresClientCertificates = options.Tls is { IsClientRequired: true },

@@ -80,7 +80,7 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     /// <summary>Writes a piece of an increment's content. That of a segment is compressed if it gets shorter.</summary>
     public async ValueTask WritePieceAsync(ReadOnlyMemory<byte> piece, CancellationToken token)
     {
-        if (_header is { IsSegment: true, AllowsNewParts: true })
+        if (_header is { IsSegment: true })
         {
             using var buffer = MemoryPool<byte>.Shared.Rent(piece.Length);
             var packed = buffer.Memory[..piece.Length];
@@ -109,15 +109,12 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         }
     }
 
-    /// <summary>Records when the rows of tables without a leader had all been read, if the state version allows.</summary>
+    /// <summary>Records when the rows of tables without a leader had all been read.</summary>
     public async ValueTask WriteLeaderlessTimeAsync(DateTimeOffset time, CancellationToken token)
     {
-        if (_header!.AllowsNewParts)
-        {
-            var bytes = new byte[sizeof(long)];
-            BinaryPrimitives.WriteInt64LittleEndian(bytes, UnixTime.ToMicroseconds(time));
-            await WritePieceAsync(BackupFormat.LeaderlessTime, bytes, token);
-        }
+        var bytes = new byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(bytes, UnixTime.ToMicroseconds(time));
+        await WritePieceAsync(BackupFormat.LeaderlessTime, bytes, token);
     }
 
     private async ValueTask WritePieceAsync(byte kind, ReadOnlyMemory<byte> piece, CancellationToken token)

@@ -19,8 +19,4 @@ internal interface IReplicaRows
     /// </summary>
     /// <exception cref="IOException">Too few replicas respond, or a table was dropped.</exception>
     IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(CancellationToken stop);
-
-    /// <summary>Writes all rows into a file in the data folder, for a format that states their length first.</summary>
-    /// <exception cref="IOException">They can't be read, or the disk has too little free space for them.</exception>
-    Task<ReplicasFile> SaveAsync(CancellationToken stop);
 }

@@ -1,12 +1,7 @@
-using RaftCluster.Shared;
-
 namespace RaftCluster.Node.Features.Backups;
 
-/// <summary>
-/// A temporary file with the rows of tables without a leader, for a backup of format 2. Disposing it deletes the file.
-/// </summary>
-/// <param name="Length">Its length in bytes.</param>
-internal sealed record ReplicasFile(string Path, long Length) : IDisposable
+/// <summary>The names of the files in which a restore keeps the rows of tables without a leader.</summary>
+internal static class ReplicasFile
 {
     public const string Name = "leaderless.rows";
 
@@ -17,9 +12,4 @@ internal sealed record ReplicasFile(string Path, long Length) : IDisposable
 
     /// <summary>The file's name in a restored data folder, until the node has imported it.</summary>
     public const string Restored = "leaderless.restored";
-
-    /// <summary>The file's entry in the backup's header.</summary>
-    public BackupFile File => new(Name, Length);
-
-    public void Dispose() => DirectoryEntries.Delete(Path);
 }

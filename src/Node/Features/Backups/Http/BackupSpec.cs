@@ -33,8 +33,7 @@ internal static class BackupSpec
                 new(
                     200,
                     "The backup. It is followed by the trailer Content-Digest (RFC 9530) with the SHA-256 of all of "
-                        + "it. With format=3 as a parameter in Accept, the node streams leaderless tables, and needs "
-                        + "no disk space for them.",
+                        + "it.",
                     Body.Of(Binary, "application/vnd.raftcluster.backup"),
                     new Header("Content-Disposition", Text, "The file's name."),
                     new Header("Trailer", Text, "Content-Digest.")

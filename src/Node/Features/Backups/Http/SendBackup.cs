@@ -1,4 +1,3 @@
-using Microsoft.Net.Http.Headers;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 
@@ -24,20 +23,7 @@ internal static class SendBackup
             return;
         }
 
-        // A client names the newest format that it can read in Accept, as the parameter "format". Older clients name
-        // none, and would reject the newest format.
-        var supportsNewestFormat = call
-            .Request.GetTypedHeaders()
-            .Accept.Any(type =>
-                NameValueHeaderValue.Find(type.Parameters, "format") is { } format
-                && Numbers.Read(
-                    format.GetUnescapedValue().ToString(),
-                    min: BackupFormat.WithLeaderlessPieces,
-                    max: int.MaxValue
-                )
-                    is not null
-            );
-        await BackupRequest.RunAsync(call, since, supportsNewestFormat);
+        await BackupRequest.RunAsync(call, since);
     }
 
     /// <summary>

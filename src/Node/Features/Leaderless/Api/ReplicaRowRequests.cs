@@ -208,7 +208,7 @@ internal static partial class ReplicaRowRequests
     {
         using var deadline = request.StartDeadline();
         var rows = request.Node.Get<LeaderlessNode>().Rows;
-        var prepared = WithRequestOptions(request, table, write);
+        var prepared = WithRequestOptions(request, write);
 
         // Unless the newest version simply replaces the row, the write stores the row's other content again.
         options = WithAttemptAndMeter(request, table, key, write.Retry, options) with
@@ -286,18 +286,14 @@ internal static partial class ReplicaRowRequests
             Meter = request,
         };
 
-    // Adds the request's context (the versions that the write replaces) and its cancellation. Also allows branches, the
-    // newer form of merged rows that keeps each concurrent write's state, if all members can read them.
-    private static RequestedWrite WithRequestOptions(RequestContext request, Table table, RequestedWrite write) =>
+    // Adds the request's context (the versions that the write replaces) and its cancellation.
+    private static RequestedWrite WithRequestOptions(RequestContext request, RequestedWrite write) =>
         write with
         {
             Context = request.Options.Replicas?.Resolve,
             // A client with an idempotency key may retry at another node after it disconnects. This attempt must then
             // stop, or it could undo a later write.
             Abandoned = request.Options.IdempotencyKey is null ? default : request.Aborted,
-            MayUseBranches =
-                table.Definition.Conflicts == ConflictRule.Merge
-                && Writable.At(request.Node.Consensus.StateVersion).Branches,
         };
 
     private static async ValueTask WriteAndRespondAsync(

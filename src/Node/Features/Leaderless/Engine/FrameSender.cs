@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// <summary>
 /// The part of a frame (a batch of requests or responses between replicas) that identifies its sender. It follows the
 /// gossip state. <see cref="FolderGuard"/> uses it to detect a folder that was rolled back or is from before a
-/// recovery. Nodes before 0.4.0 neither send nor read it.
+/// recovery.
 /// </summary>
 /// <param name="History">The id of its cluster's history. A restore or a recovery starts a new history.</param>
 /// <param name="SenderMark">How far the sender's replica has written.</param>
@@ -22,15 +22,10 @@ internal sealed record FrameSender(
     Ancestry? Ancestry
 )
 {
-    /// <summary>Decodes the sender of a frame; null for no bytes, as from a node before 0.4.0.</summary>
+    /// <summary>Decodes the sender of a frame.</summary>
     /// <exception cref="InvalidDataException">The bytes end too early.</exception>
-    public static FrameSender? Read(ReadOnlySpan<byte> bytes)
+    public static FrameSender Read(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.IsEmpty)
-        {
-            return null;
-        }
-
         var reader = SpanReader.OfUntrusted(bytes);
         return new FrameSender(
             Node: reader.ShortText(),

@@ -131,7 +131,7 @@ internal sealed record GossipState(
         };
         return new GossipState(members, generation, minGeneration, floor)
         {
-            // The state of a release before 0.4.0 ends here, which means that no disk is abandoned.
+            // A state that a folder has stored may end here, which means that no disk is abandoned.
             LossUntilGeneration = reader.Remaining == 0 ? 0 : reader.I64(),
             Losses = reader.Remaining == 0 ? [] : AcceptedLoss.Read(ref reader),
         };

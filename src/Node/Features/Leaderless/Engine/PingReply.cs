@@ -15,7 +15,6 @@ internal readonly record struct PingReply(long Time, bool HasUndeliveredRows)
     public static PingReply Of(ReplicaResponse response) =>
         new(BitConverter.ToInt64(response.Record.Span), response.Record.Span[sizeof(long)..] is [1, ..]);
 
-    /// <summary>Writes the response. Older versions read the time alone.</summary>
     public ReplicaResponse ToResponse() =>
         ReplicaResponse.WithRecord(
             HasUndeliveredRows ? [.. BitConverter.GetBytes(Time), 1] : BitConverter.GetBytes(Time)

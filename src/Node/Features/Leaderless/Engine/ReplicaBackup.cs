@@ -4,7 +4,6 @@ using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Backups;
-using RaftCluster.Shared;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Features.Leaderless;
@@ -16,8 +15,8 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// </summary>
 /// <remarks>
 /// <c>StartAsync</c> checks that enough replicas respond, so that a backup fails before it has sent anything. Then
-/// <c>ReadAsync</c>, or <c>SaveAsync</c> for an older format, reads the rows and repeats that check for each page. The
-/// replicas must overlap those of every acknowledged write. So unless a "local" backup was requested:
+/// <c>ReadAsync</c> reads the rows and repeats that check for each page. The replicas must overlap those of every
+/// acknowledged write. So unless a "local" backup was requested:
 /// <list type="bullet">
 /// <item>A table that all voters store needs a majority of the voters, which are pinged at the start.</item>
 /// <item>A placed table is split into partitions, and needs <see cref="OwnersNeededFor"/> of each.</item>
@@ -25,11 +24,6 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// </remarks>
 internal sealed class ReplicaBackup : IReplicaRows
 {
-    /// <summary>A temporary file up to this size is written even if the disk is low on space.</summary>
-    private const long BytesAllowedOnLowDisk = 1 << 20;
-
-    private const int FileBufferBytes = 128 << 10;
-
     private const int TablesCheckedAtOnce = 16;
 
     /// <summary>How long a silent voter may delay the start of a local backup.</summary>
@@ -153,48 +147,6 @@ internal sealed class ReplicaBackup : IReplicaRows
                 yield return output.WrittenMemory;
                 remaining = remaining.After(page.Range);
             }
-        }
-    }
-
-    /// <summary>
-    /// Writes all rows into a temporary file in the data folder. Backup formats before 3 need that, because they state
-    /// the rows' length before the rows.
-    /// </summary>
-    public async Task<ReplicasFile> SaveAsync(CancellationToken stop)
-    {
-        var path = Path.Combine(_services.Options.Data, $"{LocalReplicaManager.BackupPrefix}{Guid.NewGuid():n}");
-        // Opening the replica deletes the leftover files of earlier backups, so it must happen before this one exists.
-        _services.Local.Open();
-        try
-        {
-            await using var file = new FileStream(
-                path,
-                FileMode.CreateNew,
-                FileAccess.Write,
-                FileShare.Read,
-                FileBufferBytes
-            );
-            await foreach (var page in ReadAsync(stop))
-            {
-                if (file.Position + page.Length > BytesAllowedOnLowDisk && _services.Options.IsDiskLow())
-                {
-                    throw new IOException(
-                        $"the disk of {_services.Options.Node} has no space to gather the leaderless tables in a "
-                            + "file: request format 3, which needs no temporary file, with the newest raftctl or "
-                            + "with 'Accept: application/vnd.raftcluster.backup; format=3'"
-                    );
-                }
-
-                await file.WriteAsync(page, stop);
-            }
-
-            await file.FlushAsync(stop);
-            return new ReplicasFile(path, file.Length);
-        }
-        catch
-        {
-            DirectoryEntries.Delete(path);
-            throw;
         }
     }
 

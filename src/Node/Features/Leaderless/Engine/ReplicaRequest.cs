@@ -109,10 +109,7 @@ internal readonly record struct ReplicaRequest(
     /// <summary>An id that no table has, for a request that only probes a node.</summary>
     public const long NoTable = 0;
 
-    /// <summary>
-    /// The bit of <see cref="Argument"/> that stores <see cref="IsAwaitedByRead"/>. Nodes before 0.4.0 treat a
-    /// generation with this bit as outdated, and reject the write.
-    /// </summary>
+    /// <summary>The bit of <see cref="Argument"/> that stores <see cref="IsAwaitedByRead"/>.</summary>
     private const ulong AwaitedByReadFlag = 1ul << 63;
 
     /// <summary>For a write, the sweep generation in which its record was read.</summary>

@@ -42,7 +42,7 @@ internal sealed partial class ReplicaServer(
         // Encode the gossip state only now, after the writes. Suppose that a voter was added meanwhile, and copied this
         // replica's rows just before these were written. The sender then learns of the new voter from this response,
         // and repeats its write with the new members.
-        var frame = ReplicaFrames.EncodeResponses(services.Guard.EncodeFor(sender?.Node), responses);
+        var frame = ReplicaFrames.EncodeResponses(services.Guard.EncodeFor(sender.Node), responses);
 
         // Remember the sender's new mark (how far it has written) only now. The response had to carry its previous
         // mark, by which the sender detects that its folder was rolled back.
@@ -87,10 +87,10 @@ internal sealed partial class ReplicaServer(
     /// <summary>
     /// The tables that have abandoned the sender's disk, although its gossip state shows that it does not know yet.
     /// </summary>
-    private long[] TablesThatAbandoned(FrameSender? sender, ReadOnlyMemory<byte> senderState)
+    private long[] TablesThatAbandoned(FrameSender sender, ReadOnlyMemory<byte> senderState)
     {
-        // A release before 0.4.0 does not identify itself, so it can't be checked. Losses lists all abandoned disks.
-        if (sender is null || services.Gossip.State.Losses.IsEmpty)
+        // Losses lists all abandoned disks.
+        if (services.Gossip.State.Losses.IsEmpty)
         {
             return [];
         }

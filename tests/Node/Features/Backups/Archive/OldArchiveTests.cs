@@ -424,7 +424,6 @@ public sealed class OldArchiveTests : IAsyncLifetime
     [Theory, InlineData(true), InlineData(false)]
     public async Task Rows_that_were_read_after_the_time_are_not_restored(bool isFull)
     {
-        _node.Node.Consensus.StateVersion = EntryFormats.OfNewBackupParts;
         var backups = _node.Node.Backups;
         await _node.Node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{}}""");
         await _node.Node.SendAsync("PUT", "/v1/tables/carts/rows/a", "{}");
@@ -454,7 +453,6 @@ public sealed class OldArchiveTests : IAsyncLifetime
     public async Task Each_listed_time_can_be_restored(bool isEncrypted, bool hasSegment)
     {
         Needs.ChaCha20();
-        _node.Node.Consensus.StateVersion = EntryFormats.OfNewBackupParts;
         var backups = _node.Node.Backups;
         await _node.Node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{}}""");
         await _node.Node.SendAsync("PUT", "/v1/tables/carts/rows/a", "{}");
@@ -483,14 +481,13 @@ public sealed class OldArchiveTests : IAsyncLifetime
         }
     }
 
-    [Theory, InlineData(6, false), InlineData(7, true)]
-    public async Task Segment_is_compressed_from_state_version_7_on(int version, bool isCompressed)
+    [Fact]
+    public async Task Segment_is_compressed()
     {
-        _node.Node.Consensus.StateVersion = version;
         await StartAsync();
         var last = await _node.ArchiveAsync("a", new string('x', 100_000));
         await _node.StopAsync();
-        Assert.Equal(isCompressed, Keys(BackupFormat.SegmentSuffix).Sum(key => _bucket.Objects[key].Length) < 10_000);
+        Assert.InRange(Keys(BackupFormat.SegmentSuffix).Sum(key => _bucket.Objects[key].Length), 1, 10_000);
         (await RestoreAsync()).Reaches(last);
     }
 

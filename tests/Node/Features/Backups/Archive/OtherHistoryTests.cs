@@ -144,7 +144,8 @@ public sealed class OtherHistoryTests : IAsyncLifetime
 
         async Task SaveAsync(long firstWriteTime)
         {
-            _later.Node.Consensus.Shown = status => status with { FirstWriteTime = firstWriteTime };
+            var shown = _later.Node.Consensus.Shown;
+            _later.Node.Consensus.Shown = status => shown(status) with { FirstWriteTime = firstWriteTime };
             await WriteAsync(_later, rows: 1);
             using var backup = await _later.Node.Backups.PrepareFullAsync(TestContext.Current.CancellationToken);
             await using var file = File.Create(Path.Combine(Backups, backup.FileName));

@@ -72,7 +72,6 @@ public sealed class RestoreEndTests : IDisposable
     {
         var token = TestContext.Current.CancellationToken;
         await using var node = await CreateAsync();
-        node.Node.Consensus.StateVersion = EntryFormats.OfNewBackupParts;
         var source = node.Node.Backups;
         var since = (await node.Node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{}}""")).Revision;
         await SaveAsync(await source.PrepareFullAsync(token));

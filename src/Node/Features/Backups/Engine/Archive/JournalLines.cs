@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Features.Backups.Archive;
 /// a backup file.
 /// </summary>
 /// <remarks>
-/// A journal that release 0.4.0 wrote names every segment, so it may have a million lines. Parsing them all would grow
+/// A stored journal may still name every segment, and so may have a million lines. Parsing them all would grow
 /// the heap, even if most were dropped at once. So the file is read twice: the first pass finds the newest segments,
 /// and the second passes their lines on. Neither allocates for the other segments.
 /// </remarks>

@@ -1,5 +1,3 @@
-using RaftCluster.StateMachine;
-
 namespace RaftCluster.Node.Features.Leaderless;
 
 /// <content>
@@ -24,19 +22,18 @@ internal sealed partial class DiskMonitor
             settings = settings with { Members = settings.Members.RemoveRange(former) };
         }
 
-        var storesIsFull = AllMembersKnowFullFlag();
         foreach (var node in all)
         {
             if (LastReplyOf(node) is { } reported)
             {
-                settings = settings.With(node, Combine(node, settings.Of(node), reported, storesIsFull));
+                settings = settings.With(node, Combine(node, settings.Of(node), reported));
             }
         }
 
         return settings;
     }
 
-    private MemberPlacement Combine(string node, MemberPlacement stored, DiskReply reported, bool storesIsFull)
+    private MemberPlacement Combine(string node, MemberPlacement stored, DiskReply reported)
     {
         var before = HasRejoined(stored, reported) ? new MemberPlacement() : stored;
         return before with
@@ -45,12 +42,9 @@ internal sealed partial class DiskMonitor
             Zone = before.Zone ?? reported.Zone,
             Weight = before.Weight ?? reported.Weight,
             IsLeaving = before.IsLeaving && (before.Weight == 0 || SilenceOf(node) >= ResponseTimeout),
-            IsFull = storesIsFull && MoveLimits.IsFull(new Disk(node, reported.Id)),
+            IsFull = MoveLimits.IsFull(new Disk(node, reported.Id)),
         };
     }
-
-    /// <summary>Older releases don't know <c>IsFull</c>, so it is stored only once all members are upgraded.</summary>
-    private bool AllMembersKnowFullFlag() => Writable.At(services.Layouts.Rows.StateVersion).FullDisks;
 
     /// <summary>
     /// Whether a member was removed and has joined again under the same name, which shows in its new disk id. Its

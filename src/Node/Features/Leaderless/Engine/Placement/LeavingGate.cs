@@ -167,9 +167,7 @@ internal sealed class LeavingGate(
                 {
                     Weight = 0,
                     IsLeaving = true,
-                    FormerWeight = Writable.At(services.Layouts.Rows.StateVersion).FormerWeights
-                        ? diskMonitor.WithReports(settings).CandidateOf(node).Weight
-                        : null,
+                    FormerWeight = diskMonitor.WithReports(settings).CandidateOf(node).Weight,
                 }
             )
             : settings;

@@ -8,17 +8,12 @@ internal interface IPlacementLog
 {
     bool IsLeader { get; }
 
-    /// <summary>The cluster's state version: the newest format of log entries that every member can apply.</summary>
-    int StateVersion { get; }
-
     ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation);
 }
 
 internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
 {
     public bool IsLeader => consensus.Leadership.Role == Role.Leader;
-
-    public int StateVersion => consensus.StateVersion;
 
     public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
         consensus.ProposeAsync(transaction, Durability.Quorum, cancellation);

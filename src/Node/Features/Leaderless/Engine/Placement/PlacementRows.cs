@@ -23,9 +23,6 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 
     public bool IsLeader => log?.IsLeader == true;
 
-    /// <summary>The cluster's state version; 0 on a node that never leads.</summary>
-    public int StateVersion => log?.StateVersion ?? 0;
-
     /// <summary>
     /// Rises when any of these rows is written, or a table without a leader is defined or dropped. A cache of the rows
     /// is valid while it stays the same.
@@ -148,9 +145,7 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
             return new Proposal.NotLeader();
         }
 
-        // The entry gets the format that introduced placed tables, so that no node which lacks them can apply it.
-        var entry = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfPlacement, transaction);
-        return await log.ProposeAsync(entry, stop);
+        return await log.ProposeAsync(EntryCodec.EncodeTransaction(transaction), stop);
     }
 }
 

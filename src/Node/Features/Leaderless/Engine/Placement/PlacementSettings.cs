@@ -26,7 +26,7 @@ internal sealed record MemberPlacement(ulong Disk = 0, string? Zone = null, int?
     /// <summary>Whether the leader has found that no further partition fits on its disk.</summary>
     public bool IsFull { get; init; }
 
-    /// <summary>The weight that a leaving member had; null if its removal began below state version 9.</summary>
+    /// <summary>The weight that a leaving member had; null if the stored settings lack it.</summary>
     public int? FormerWeight { get; init; }
 }
 

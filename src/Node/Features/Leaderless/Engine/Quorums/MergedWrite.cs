@@ -14,9 +14,9 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// A put may bring a context, which says what its client has read, and then changes only what differs from that. For
 /// example, a client reads the sum 10 and puts 12, while another adds 5. The put adds 2, so the sum becomes 17.
 /// <para>
-/// Besides its columns, a row has metadata, called its head: the creation time, the write count and the expiry. The
-/// older record format has one head for the row. The newer keeps a branch for each concurrent write, with its own head,
-/// so that each write expires by itself. <c>MayUseBranches</c> is true once all members can read the newer format.
+/// Besides its columns, a row has metadata, called its head: the creation time, the write count and the expiry. A row
+/// keeps a branch for each concurrent write, with its own head, so that each write expires by itself. A stored row
+/// without branches gets them at its next write.
 /// </para>
 /// </remarks>
 /// <param name="stored">The row, merged from this node's replica and those that responded.</param>
@@ -61,20 +61,12 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
     private bool IsPlainOverwrite => write.HasMajority && write.MergedRowContext is null;
 
     /// <summary>
-    /// The metadata that a delete leaves in the older format: an unknown creation time, one write, and no expiry. That
-    /// format has only one head for the row, which the delete must overwrite. If a concurrent update survives the
-    /// delete, clients see the row with this head.
-    /// </summary>
-    private static ReplicaValue NeutralHead => new(Created: 0, Writes: 1, TtlMs: 0, Value: default);
-
-    /// <summary>
     /// Removes the writes that the context names, or all of them if there is no context. A write that the client has
     /// not seen survives, and keeps the row alive.
     /// </summary>
     private StampedWrite Delete(MergedRow row)
     {
-        var headOfSurvivor = NeutralHead.Encode();
-        var remaining = row.Remove(stamp, write.MergedRowContext?.Seen, headOfSurvivor, write.Request.MayUseBranches);
+        var remaining = row.Remove(stamp, write.MergedRowContext?.Seen, head: default, mayBranch: true);
 
         // OtherVersions tells the client whether the row has survived the delete, because of a concurrent write.
         return Encode(remaining, new RowVersion(stamp, IsDelete: true, Content: default)) with
@@ -119,7 +111,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
         // VersionOf combines a row's branches into the one version that clients see.
         var before = row.Exists ? MergedRowExpiry.VersionOf(row) : null;
         var head = BuildHead(row, before);
-        var written = edit.End(head.Encode(), requested.MayUseBranches);
+        var written = edit.End(head.Encode(), mayBranch: true);
         if (written.ItemCount > MaxItemsOf(row))
         {
             return new StampedWrite(new RowOutcome.TooManyItems(write.MaxItems));
@@ -147,12 +139,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions stored, S
         // expiry, so they also inherit the time at which it was set. Otherwise the old expiry would count as set now,
         // and undo a concurrent change of the TTL.
         var inheritsExpiry = before is not null && write.Request is { Steps: not null, TtlMs: null };
-        return inheritsExpiry && write.Request.MayUseBranches
-            ? head with
-            {
-                ExpiryChangedAt = MergedRowExpiry.ExpirySetAt(row),
-            }
-            : head;
+        return inheritsExpiry ? head with { ExpiryChangedAt = MergedRowExpiry.ExpirySetAt(row) } : head;
     }
 
     /// <summary>

@@ -85,12 +85,6 @@ internal sealed record RequestedWrite
     /// <summary>The bytes of its value or steps.</summary>
     public long Length => Value?.Length ?? Steps?.Sum(static step => (long)step.Json.Length) ?? 0;
 
-    /// <summary>
-    /// Whether the row may be stored in the newer format for merged columns, in which each concurrent write keeps its
-    /// own branch of the row, with its own expiry. That is so once all members can read it.
-    /// </summary>
-    public bool MayUseBranches { get; init; }
-
     public bool IsDelete => Value is null && Steps is null;
 
     /// <summary>

@@ -32,9 +32,6 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     private long _warnedOfLateAttemptAt;
     private long _warnedOfAgeAt;
 
-    /// <summary>Whether all members are upgraded to a release that logs attempts, and serves announcements.</summary>
-    private bool CanAllMembersOrderAttempts => Writable.At(services.Layouts.Rows.StateVersion).AnnouncedRetries;
-
     /// <summary>Announces a retry, and warns if that can't stop its earlier attempts.</summary>
     /// <param name="retry">What the client reports about earlier attempts.</param>
     /// <param name="options">The write's options, with the table's defaults applied.</param>
@@ -164,12 +161,6 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     /// </summary>
     private WriteAttempt? AttemptToAnnounce(string table, RetryInfo retry, RowOptions options)
     {
-        if (!CanAllMembersOrderAttempts)
-        {
-            WarnOfLateAttempt(table, "retries are ordered only after 'raftctl upgrade finish'");
-            return null;
-        }
-
         // Attempt is null if this request lacks the idempotency key or the age. HasSameKey is false if some earlier
         // attempt had another key. The announcement is still worth sending then: it stops those with this key.
         if (!retry.HasSameKey || options.Attempt is null)

@@ -59,7 +59,7 @@ internal sealed record RetryInfo(RetryKind Kind)
 
     /// <summary>
     /// Parses <c>false</c>, <c>true; age=MS; same-key</c> or <c>maybe; revision=N</c>. The parameters are optional.
-    /// Other words count as <c>true</c>, as they do on nodes before 0.4.0.
+    /// Other words count as <c>true</c>, which lets the fewest retries through.
     /// </summary>
     public static RetryInfo Parse(string text)
     {

@@ -22,19 +22,12 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// </remarks>
 /// <param name="History">The history whose ancestors these are.</param>
 /// <param name="Ancestors">The newest first. A restored cluster has none, since its rows come from the backup.</param>
-internal sealed record Ancestry(ulong History, ImmutableArray<Ancestor> Ancestors)
+internal sealed partial record Ancestry(ulong History, ImmutableArray<Ancestor> Ancestors)
 {
     private const string FileName = LocalReplica.FolderName + ".history";
 
     /// <summary>The limit of ancestors, because every frame between replicas carries them.</summary>
     private const int MaxAncestors = 8;
-
-    /// <summary>
-    /// The id of a placeholder among the ancestors. Releases before 0.4.0 record no ancestry. So if one of them
-    /// recovered H1 as H2, the id H1 is unknown when H2 is recovered as H3. The ancestors of H3 are then H2 and this
-    /// placeholder, which matches any unknown id.
-    /// </summary>
-    private const ulong Unrecorded = ulong.MaxValue;
 
     // The forks of a folder that keeps all of its tables, and of one that keeps none.
     private const long SharesAll = long.MaxValue;
@@ -46,8 +39,7 @@ internal sealed record Ancestry(ulong History, ImmutableArray<Ancestor> Ancestor
     /// </summary>
     /// <param name="metadata">The folder's metadata, with the id of the history in which it last ran.</param>
     /// <param name="hasRunHere">
-    /// Whether the folder was used on this node, and not copied here. It matters only if release 0.3.0 wrote the
-    /// metadata, for which <c>IsHistoryReliable</c> is false.
+    /// Whether the folder was used on this node, and not copied here. It matters only if its history id is unreliable.
     /// </param>
     public long LastSharedRevision(FolderMetadata metadata, bool hasRunHere)
     {
@@ -73,8 +65,8 @@ internal sealed record Ancestry(ulong History, ImmutableArray<Ancestor> Ancestor
     /// <param name="index">The log index of the new history's first list of members.</param>
     /// <param name="parentEpoch">The parent's epoch, which is 1 if it was never recovered itself.</param>
     /// <param name="earlier">
-    /// The ancestry that the data folder had before this recovery; null for none. It may be outdated, as when a release
-    /// that records none has recovered the cluster since.
+    /// The ancestry that the data folder had before this recovery; null for none. It may be outdated, if a later
+    /// recovery has recorded none.
     /// </param>
     public static Ancestry Of(ulong history, ulong parent, long index, int parentEpoch, Ancestry? earlier)
     {
@@ -174,39 +166,6 @@ internal sealed record Ancestry(ulong History, ImmutableArray<Ancestor> Ancestor
         }
 
         return at < 0 ? [] : Ancestors[..(at + 1)];
-    }
-
-    /// <summary>
-    /// Infers the fork of a folder that release 0.3.0 wrote. That release did not update the folder's history id after
-    /// a recovery, so the folder may have run in a later history than it names. But it did store the list of members
-    /// with its log index. Each recovery writes a new list, so that index shows which recoveries the folder has seen.
-    /// </summary>
-    /// <remarks>
-    /// For example, two recoveries wrote their lists at the log indexes 200 and 500, and the folder's is at 300. So it
-    /// has run after the first recovery but never saw the second, whose fork applies.
-    /// </remarks>
-    /// <param name="sinceFolder">The ancestors back to the one that the folder names; empty if it names none.</param>
-    private long InferForkOfOlderRelease(FolderMetadata metadata, ImmutableArray<Ancestor> sinceFolder, bool hasRunHere)
-    {
-        // A folder that names no ancestor, and has never run on this node, is of another cluster.
-        if (sinceFolder.IsEmpty && !hasRunHere)
-        {
-            return SharesNothing;
-        }
-
-        var possibleHistories = sinceFolder.IsEmpty ? Ancestors : sinceFolder;
-        var folderIndex = metadata.GossipState.Members.Configuration;
-        var missedRecoveries = possibleHistories.Where(ancestor => ancestor.RecoveryIndex > folderIndex).ToList();
-        if (missedRecoveries.Count > 0)
-        {
-            // The folder left the cluster's path at the oldest recovery that it missed, which comes last.
-            return missedRecoveries[^1].Fork;
-        }
-
-        // The folder's index is at or after every recovery's. Either the folder has run since the last recovery, or it
-        // is from a node of the old cluster whose log had grown beyond that index. Assume the first only for this
-        // node's own folder. Any other gets the fork of the last recovery.
-        return hasRunHere ? SharesAll : Ancestors[0].Fork;
     }
 
     private int IndexOf(ulong history) => Ancestors.Select(ancestor => ancestor.History).ToList().IndexOf(history);

@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-
 namespace RaftCluster.Node.Features.Leaderless;
 
 /// <content>
@@ -13,7 +11,7 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// n1, at revision 100. Then n2 rejoins with a folder of H1, gets the ancestry in a frame (message) from n1, and finds
 /// the fork 100 in it.
 /// </para>
-/// Releases before 0.4.0 ("older releases") record no ancestry, and may leave a wrong history id in a folder.
+/// Earlier/FolderGuard.Earlier.cs decides if there is no ancestry, or the history id is unreliable.
 /// </content>
 internal sealed partial class FolderGuard
 {
@@ -26,13 +24,8 @@ internal sealed partial class FolderGuard
     /// <summary>Frames arrive concurrently, and only one at a time may save the ancestry to disk.</summary>
     private readonly Lock _ancestryGate = new();
 
-    /// <summary>The set of nodes that have sent a frame without an ancestry. The values are unused.</summary>
-    private readonly ConcurrentDictionary<string, bool> _nodesWithoutAncestry = new(StringComparer.Ordinal);
-
     /// <summary>The ancestry on this node's disk. It may be that of a former history.</summary>
     private volatile Ancestry? _ancestry = Ancestry.Load(options.Data);
-
-    private volatile bool _hasMetOlderNode;
 
     /// <summary>Whether the cluster was ever recovered or restored. Its first epoch is 1.</summary>
     private bool WasRecovered => options.Epoch > 1;
@@ -58,7 +51,7 @@ internal sealed partial class FolderGuard
 
     /// <summary>Finds the fork: the last revision that a folder shares with the cluster.</summary>
     /// <param name="hasRunHere">
-    /// Whether the folder was used on this node, and not copied here. It matters only if an older release wrote it.
+    /// Whether the folder was used on this node, and not copied here. It matters only if its history id is unreliable.
     /// </param>
     /// <returns>Null while the fork is unknown.</returns>
     private long? FindFork(FolderMetadata metadata, bool hasRunHere)
@@ -80,19 +73,14 @@ internal sealed partial class FolderGuard
     /// Takes the ancestry from a frame's sender if the cluster was recovered and this node lacks it, or records that
     /// the sender has none.
     /// </summary>
-    private void LearnAncestry(FrameSender? sender)
+    private void LearnAncestry(FrameSender sender)
     {
         if (!WasRecovered || Ancestry is not null)
         {
             return;
         }
 
-        // Older releases do not describe the sender in their frames.
-        if (sender is null)
-        {
-            _hasMetOlderNode = true;
-        }
-        else if (sender.Ancestry is { } received)
+        if (sender.Ancestry is { } received)
         {
             lock (_ancestryGate)
             {
@@ -107,19 +95,8 @@ internal sealed partial class FolderGuard
     }
 
     /// <summary>
-    /// The cluster was recovered, and this node lacks the ancestry. Normally another node will send it, so the fork is
-    /// unknown (null) for now. But if an older release did the recovery, none exists, and the folder keeps all tables.
-    /// </summary>
-    private long? FindForkWithoutAncestry()
-    {
-        // No ancestry will come if some node runs an older release, or if every other voter has shown that it has none.
-        var isNoneRecorded = _hasMetOlderNode || gossip.Membership.Others.All(_nodesWithoutAncestry.ContainsKey);
-        return isNoneRecorded ? SharesAll : null;
-    }
-
-    /// <summary>
     /// The cluster was never recovered, yet the folder names another history. So it is normally another cluster's, and
-    /// keeps no table. The exception is this node's own folder from an older release, which keeps all.
+    /// keeps no table. The exception is this node's own folder with an unreliable history id, which keeps all.
     /// </summary>
     /// <returns>Null while this node does not know the id of its own history yet.</returns>
     private long? FindForkIfNeverRecovered(FolderMetadata metadata, bool hasRunHere)
@@ -136,11 +113,4 @@ internal sealed partial class FolderGuard
         var isHistoryIdFinal = nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0;
         return isHistoryIdFinal ? SharesNothing : null;
     }
-
-    /// <summary>
-    /// Whether an older release wrote the folder (<c>IsHistoryReliable</c> is false) on this node, in a cluster that
-    /// an older release has created. Such a cluster keeps its cluster id as its history id.
-    /// </summary>
-    private bool IsOwnFolderOfOlderRelease(FolderMetadata metadata, bool hasRunHere) =>
-        !metadata.IsHistoryReliable && hasRunHere && nodes.HistoryId == options.ClusterId;
 }

@@ -28,8 +28,8 @@ internal sealed partial class FolderGuard
             return true;
         }
 
-        // hasRunHere says that the folder was used on this node, and not copied here. It matters only for a folder that
-        // an older release wrote, so WasServedByOlderRelease is all that FindFork needs to know.
+        // hasRunHere says that the folder was used on this node, and not copied here. It matters only for a folder with
+        // an unreliable history id, so WasServedByOlderRelease is all that FindFork needs to know.
         if (FindFork(former, hasRunHere: local.WasServedByOlderRelease) is not { } fork)
         {
             // The fork is not known yet.
@@ -60,7 +60,7 @@ internal sealed partial class FolderGuard
     /// <summary>Drops the tables whose ids may be reused, and all else that refers to tables by id.</summary>
     private async Task ForgetTablesAfterForkAsync(LocalReplica replica, FolderMetadata former, long fork)
     {
-        // For a folder of an older release, the fork is only inferred, so a dropped table may really be the cluster's.
+        // With an unreliable history id, the fork is only inferred, so a dropped table may really be the cluster's.
         // Such a table then serves no reads here until it is refilled, even on a single voter, which has no node to
         // refill it from. With a certain fork, a single voter starts it as a new table.
         await local.DropAfterAsync(fork, isForkCertain: former.IsHistoryReliable);
@@ -87,26 +87,4 @@ internal sealed partial class FolderGuard
     /// </summary>
     private static bool PredatesRecoveryFromThisFolder(LocalReplica replica, FolderMark mark) =>
         replica.FindMetadata(MetadataKeys.Recovered) is { Length: > 0 } run && mark.Run < BitConverter.ToUInt64(run);
-
-    /// <summary>
-    /// Warns if the folder may have kept a table that a recovery has lost. Releases before 0.4.0 recorded no fork, so a
-    /// folder that they wrote (<c>IsHistoryReliable</c> is false) may keep all its tables (<c>SharesAll</c>) without
-    /// proof.
-    /// </summary>
-    private void WarnIfTablesAreUnproven(LocalReplica replica, FolderMetadata former, long fork)
-    {
-        var keepsAllUnproven = fork == SharesAll && !former.IsHistoryReliable;
-        if (keepsAllUnproven && WasRecovered && replica.Tables.States.Count > 0)
-        {
-            LogOlderRecovery(logger);
-        }
-    }
-
-    [LoggerMessage(
-        1926,
-        LogLevel.Warning,
-        "a version before 0.4.0 has run this node's leaderless tables after a recovery or a restore. A table that "
-            + "was created since then may show the rows of a table that the recovery lost: check such tables"
-    )]
-    private static partial void LogOlderRecovery(ILogger logger);
 }

@@ -39,26 +39,22 @@ internal sealed partial class FolderGuard(
     /// Encodes the prefix of a frame to a node: the gossip state, and what the receiver needs to check its own folder.
     /// <c>Ancestry</c> lists the former histories from which the cluster was recovered, if this node knows any.
     /// </summary>
-    /// <param name="node">The receiver; null if it has not sent its name, so that no mark of it is known.</param>
-    public byte[] EncodeFor(string? node) =>
+    public byte[] EncodeFor(string node) =>
         new FrameSender(
             options.Node,
             nodes.HistoryId,
             SenderMark: local.Open().Identity.Mark,
-            ReceiverMark: node is null ? default : _peerMarks.Of(node),
+            ReceiverMark: _peerMarks.Of(node),
             Ancestry
         ).EncodeAfter(gossip.Encoded);
 
     /// <summary>Checks and applies what <see cref="EncodeFor"/> wrote on another node.</summary>
-    /// <returns>
-    /// The sender, for <see cref="RememberMark"/>. It is null for a release before 0.4.0, which sends only the gossip
-    /// state, so that the checks of the history and of the marks are skipped.
-    /// </returns>
+    /// <returns>The sender, for <see cref="RememberMark"/>.</returns>
     /// <exception cref="InvalidDataException">The frame must be ignored.</exception>
-    public async ValueTask<FrameSender?> ReceiveAsync(ReadOnlyMemory<byte> encoded)
+    public async ValueTask<FrameSender> ReceiveAsync(ReadOnlyMemory<byte> encoded)
     {
         var (gossipState, sender) = ReadPrefix(encoded.Span);
-        if (sender is not null && sender.History != nodes.HistoryId)
+        if (sender.History != nodes.HistoryId)
         {
             throw new InvalidDataException(
                 $"{sender.Node} belongs to a different incarnation of the cluster than this node"
@@ -85,7 +81,7 @@ internal sealed partial class FolderGuard(
         // Case 3: the folder was rolled back a little, and RenewAsync gives it a new disk id. Several frames may prove
         // the same rollback, and only the first one gets true.
         var replica = local.Open();
-        if (sender is not null && ProvesRollback(replica, sender.ReceiverMark))
+        if (ProvesRollback(replica, sender.ReceiverMark))
         {
             var isRenewed = await replica.Identity.RenewAsync(sender.ReceiverMark);
             // The cached layouts know this disk by its old id.
@@ -107,13 +103,7 @@ internal sealed partial class FolderGuard(
     /// Remembers how far a sender has written. Call it after the response was encoded: that must carry the previous
     /// mark, by which the sender detects its own rollback.
     /// </summary>
-    public void RememberMark(FrameSender? sender)
-    {
-        if (sender is not null)
-        {
-            _peerMarks.Raise(sender.Node, sender.SenderMark);
-        }
-    }
+    public void RememberMark(FrameSender sender) => _peerMarks.Raise(sender.Node, sender.SenderMark);
 
     /// <summary>Writes the other members' marks to the disk.</summary>
     public Task PersistAsync() => _peerMarks.PersistAsync(gossip.MemberNames);
@@ -129,7 +119,7 @@ internal sealed partial class FolderGuard(
     /// Splits a frame's prefix into the gossip state and the sender. The state usually equals this node's, and then
     /// needs no decoding.
     /// </summary>
-    private (GossipState State, FrameSender? Sender) ReadPrefix(ReadOnlySpan<byte> encoded)
+    private (GossipState State, FrameSender Sender) ReadPrefix(ReadOnlySpan<byte> encoded)
     {
         var (gossipState, encodedState) = gossip.Current;
         if (!encoded.StartsWith(encodedState))
@@ -140,9 +130,8 @@ internal sealed partial class FolderGuard(
             encodedState = gossipState.Encode();
         }
 
-        // A release before 0.4.0 sends a shorter state and nothing after it. An empty sender reads as null.
-        var senderOffset = Math.Min(encodedState.Length, encoded.Length);
-        return (gossipState, FrameSender.Read(encoded[senderOffset..]));
+        // A truncated frame may be shorter than that. Reading the sender then rejects it.
+        return (gossipState, FrameSender.Read(encoded[Math.Min(encodedState.Length, encoded.Length)..]));
     }
 
     [LoggerMessage(

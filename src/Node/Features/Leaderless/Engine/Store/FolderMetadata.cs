@@ -5,9 +5,9 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// restore starts a new one), and the gossip state at that time.
 /// </summary>
 /// <param name="IsHistoryReliable">
-/// Whether release 0.4.0 or later wrote <paramref name="History"/>. Release 0.3.0 may fail to update that id after a
-/// recovery, even while it stores the members of the new history. So a folder that it wrote may also have run in any
-/// later history than the one that it names.
+/// False for metadata in the short form, which ends before the abandoned disks. Its writer may have failed to update
+/// <paramref name="History"/> after a recovery, even while it stored the members of the new history. So such a folder
+/// may also have run in any later history than the one that it names.
 /// </param>
 internal sealed record FolderMetadata(ulong History, GossipState GossipState, bool IsHistoryReliable)
 {
@@ -19,8 +19,8 @@ internal sealed record FolderMetadata(ulong History, GossipState GossipState, bo
             return null;
         }
 
-        // The stored bytes are the history id and the gossip state. Releases before 0.4.0 wrote fewer fields. So if
-        // encoding the state again gives more bytes than were stored, such a release wrote it.
+        // The stored bytes are the history id and the gossip state. If encoding the state again gives more bytes than
+        // were stored, it has the short form.
         var encoded = stored.AsSpan(sizeof(ulong));
         var gossipState = GossipState.Read(encoded, self);
         return new FolderMetadata(

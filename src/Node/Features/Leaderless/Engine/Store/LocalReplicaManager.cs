@@ -1,7 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Features.Backups;
-using RaftCluster.Shared;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Features.Leaderless;
@@ -19,7 +18,7 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// is 100, table 80 may be lost, and table 120 is new.</item>
 /// </list>
 /// <para>The other parts of this class: Damage sets a damaged or rolled-back folder aside, History drops the tables
-/// that a recovery has lost, OlderRelease recognizes a folder of a release before 0.4.0, and Restore imports the rows
+/// that a recovery has lost, Earlier recognizes a folder with an unreliable history id, and Restore imports the rows
 /// of a backup.</para>
 /// </remarks>
 /// <param name="nodes">The members that store replicas.</param>
@@ -31,9 +30,6 @@ internal sealed partial class LocalReplicaManager(
     ILogger logger
 ) : IAsyncDisposable
 {
-    /// <summary>The name prefix of a temporary file of rows for a backup. A crash may leave one behind.</summary>
-    public const string BackupPrefix = LocalReplica.FolderName + ".backup-";
-
     /// <summary>
     /// The tables that this node has served, listed outside the replica's folder so that the list survives its loss.
     /// </summary>
@@ -55,9 +51,6 @@ internal sealed partial class LocalReplicaManager(
 
     /// <summary>Saves rows that must leave the replica to files, from which an operator can import them.</summary>
     public LostRows Lost { get; } = new(options, time, logger);
-
-    /// <summary>The tables that the folder had at its opening. <c>LostTables</c> checks them against the log.</summary>
-    public IReadOnlyList<long> TablesAtStart { get; private set; } = [];
 
     /// <summary>
     /// Whether this node has lost its log and has yet to catch up. Its log may then list the voters of long ago.
@@ -163,21 +156,12 @@ internal sealed partial class LocalReplicaManager(
         Attempts.Load(replica.FindMetadata(MetadataKeys.Retries));
 
         // List the folder's tables as served. For a folder of a former history, that waits until FolderGuard has
-        // adopted it. Listed tables without the current history are the sign of an older release, so a restart in
+        // adopted it. Listed tables without the current history are the sign of an unreliable id, so a restart in
         // between would misjudge the folder.
         _servedTables.Add(isOfFormerHistory ? [] : replica.Tables.States.Keys);
         DeleteInterruptedBackups();
         return replica;
     }
-
-    private void DeleteInterruptedBackups() =>
-        Array.ForEach(
-            Array.FindAll(
-                Directory.GetFiles(options.Data, $"{BackupPrefix}*"),
-                path => Guid.TryParseExact(Path.GetFileName(path)[BackupPrefix.Length..], "n", out _)
-            ),
-            DirectoryEntries.Delete
-        );
 
     private async ValueTask<LocalReplica> AddTableAsync(LocalReplica replica, long table)
     {

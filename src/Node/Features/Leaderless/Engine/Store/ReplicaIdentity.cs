@@ -83,7 +83,7 @@ internal sealed partial class ReplicaIdentity(
             entry.Add(ReplicaChangeKind.Note, MetadataKeys.NeverMetPeer, [1]);
         }
 
-        // A new folder lacks this too, and so does one that an older release has created.
+        // A new folder lacks this too, but so may one that has an origin.
         if (files.FindMetadata(MetadataKeys.FirstRun) is not { } firstRunId)
         {
             firstRunId = BitConverter.GetBytes(_runs[^1].Id);

@@ -35,9 +35,8 @@ internal sealed class ServedTables(string dataFolder)
     public bool HasHistory(ulong history) => WithLines(lines => lines.Contains(LineOfHistory(history)));
 
     /// <summary>
-    /// Records that the replica has run in a history, under version 0.4.0 or later. Version 0.3.0 writes no such line,
-    /// and does not update the history's id in the replica's folder after a recovery. So without the line, a folder
-    /// that names a former history may still be up to date. A downgrade keeps the line.
+    /// Records that the replica has run in a history. Without that line, a folder that names a former history may still
+    /// be up to date (<see cref="FolderMetadata.IsHistoryReliable"/>).
     /// </summary>
     public void AddHistory(ulong history) => Change(lines => lines.Add(LineOfHistory(history)));
 

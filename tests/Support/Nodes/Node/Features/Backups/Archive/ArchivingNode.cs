@@ -40,6 +40,9 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
                 {
                     made.Consensus.EntryTime = () => TimeAfter(made.Store.Applied.Time);
                     made.Consensus.HistoryId = (history ?? TestNode.History).ClusterId;
+
+                    // The history id is not final until SetHistoryId.
+                    made.Consensus.Shown = status => status with { IsConfigurationCommitted = false };
                 },
                 // The tests compare the times of backups with those of files, of S3 servers and of the restore command.
                 time: time ?? TimeProvider.System
@@ -56,8 +59,11 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
     }
 
     /// <summary>Gives the cluster a final history id.</summary>
-    public void SetHistoryId(ulong id) =>
-        (node.Consensus.HistoryId, node.Consensus.StateVersion) = (id, ClusterConfiguration.FirstWithNonce);
+    public void SetHistoryId(ulong id)
+    {
+        node.Consensus.HistoryId = id;
+        node.Consensus.Shown = status => status;
+    }
 
     public void Start(IBackupStore store, BackupSchedule? schedule = null, TimeProvider? time = null) =>
         _scheduler = new(

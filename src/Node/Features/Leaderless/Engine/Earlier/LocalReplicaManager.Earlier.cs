@@ -1,3 +1,5 @@
+using RaftCluster.Shared;
+
 namespace RaftCluster.Node.Features.Leaderless;
 
 /// <content>
@@ -12,6 +14,9 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// </content>
 internal sealed partial class LocalReplicaManager
 {
+    /// <summary>The tables that the folder had at its opening. <c>LostTables</c> checks them against the log.</summary>
+    public IReadOnlyList<long> TablesAtStart { get; private set; } = [];
+
     /// <summary>
     /// Whether the folder named a former history at its opening, although an older release may have run it on this node
     /// since the last recovery. <c>FolderGuard</c> uses this when it decides which of the folder's tables remain.
@@ -42,4 +47,17 @@ internal sealed partial class LocalReplicaManager
     /// </summary>
     private bool IsServedWithoutCurrentHistory(LocalReplica replica) =>
         !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
+
+    /// <summary>Releases up to 0.8.0 gather a backup's rows in a temporary file, which a crash leaves behind.</summary>
+    private void DeleteInterruptedBackups()
+    {
+        const string prefix = LocalReplica.FolderName + ".backup-";
+        Array.ForEach(
+            Array.FindAll(
+                Directory.GetFiles(options.Data, $"{prefix}*"),
+                path => Guid.TryParseExact(Path.GetFileName(path)[prefix.Length..], "n", out _)
+            ),
+            DirectoryEntries.Delete
+        );
+    }
 }
