@@ -43,8 +43,8 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
     public bool IsPromotionAssigned { get; init; }
 
     /// <summary>
-    /// Whether a client of an earlier release has added this learner, and may wait for its vote. It is not a spare
-    /// then, but its node's option still decides.
+    /// Whether this learner is not a spare, although its node's option still decides on its promotion. Only stored
+    /// configurations have that.
     /// </summary>
     internal bool IsVoteExpected { get; init; }
 
@@ -71,28 +71,10 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
 /// </summary>
 public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 {
-    /// <summary>
-    /// The state version of a new cluster in which some member has not reported its own yet. Like 0, it allows only the
-    /// entry formats that every node can apply.
-    /// </summary>
-    public const int Undecided = 1;
-
-    /// <summary>
-    /// The state version that is assumed for a data folder which does not record the release that created it. Releases
-    /// up to this state version did not record that.
-    /// </summary>
-    public const int LastWithoutFolderVersion = 5;
-
-    /// <summary>The oldest state version whose nodes can read a <see cref="Nonce"/>.</summary>
-    public const int FirstWithNonce = 6;
-
-    /// <summary>
-    /// The oldest state version that is reached only while all voters respond. Programs of earlier releases rely on
-    /// reaching the lower ones while a member is down.
-    /// </summary>
-    public const int FirstNeedingAllVoters = 9;
-
     public const int MaximumMembers = 64;
+
+    /// <summary>The bit of a <see cref="Nonce"/> that stands for <see cref="NoncePrecedesWrites"/>.</summary>
+    internal const ulong PrecedesWritesBit = 1;
 
     /// <summary>A configuration of these members.</summary>
     /// <param name="stateVersion">The newest entry format that may be proposed; 0 if it was never set.</param>
@@ -106,34 +88,25 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     public ImmutableArray<ConfiguredMember> Members { get; }
 
     /// <summary>
-    /// The newest entry format that may be proposed. All nodes that were members when it was raised can apply it. It is
-    /// never lowered. 0 means that it was never raised, and stands for the version that every node can apply.
+    /// The newest entry format that may be proposed. It is never lowered. 0 and 1 mean that it was never raised,
+    /// and stand for <see cref="ConsensusOptions.FirstVersion"/>.
     /// </summary>
     public int StateVersion { get; }
 
     /// <summary>
     /// A random number that tells this cluster from one that was recreated with the same name and members, and so has
     /// the same cluster id. A new cluster draws it with its first state version, and it never changes. It is 0 in a
-    /// cluster that an older version began, and after a restore or a recovery, which draw a new cluster id instead.
+    /// cluster that had data before it drew one, and after a restore or a recovery, which draw a new cluster id instead.
     /// </summary>
     public ulong Nonce { get; init; }
 
     /// <summary>
     /// Whether the <see cref="Nonce"/> was logged before the cluster's first write. Only then do session tokens
-    /// include it. The nonce's lowest bit records this.
+    /// include it.
     /// </summary>
-    public bool NoncePrecedesWrites => (Nonce & 1) == 1;
+    public bool NoncePrecedesWrites => (Nonce & PrecedesWritesBit) != 0;
 
     public IEnumerable<ConfiguredMember> Voters => Members.Where(member => member.IsVoter);
-
-    /// <summary>Whether some member has a DNS name, which older versions can't read.</summary>
-    public bool HasNames => Members.Any(member => !Addresses.IsIp(member.Member));
-
-    /// <summary>Whether some member's priority was set, which older versions can't read.</summary>
-    public bool HasPriorities => Members.Any(member => member.AssignedPriority is not null);
-
-    /// <summary>Whether some member is a read replica or has a zone, which older versions can't read.</summary>
-    public bool HasReplicasOrZones => Members.Any(member => member.IsReplica || member.Zone is not null);
 
     public int Majority { get; }
 

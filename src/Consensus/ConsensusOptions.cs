@@ -96,33 +96,16 @@ public sealed record ConsensusOptions
     public Action<bool>? OnDiskWait { get; init; }
 
     /// <summary>
-    /// The newest <see cref="EntryCodec.Format"/> that this node can apply, as it reports to the others. A format is
-    /// not proposed until all members can apply it.
+    /// The newest entry format that this node can apply, as it reports to the others. A test lowers it to stand for
+    /// another release.
     /// </summary>
-    public int StateVersion { get; init; } = EntryCodec.Format;
+    internal int StateVersion { get; init; } = EntryCodec.Format;
 
-    /// <summary>Whether a new cluster raises its state version at once, as far as all its members can apply.</summary>
-    public bool BeginsWithNewest { get; init; }
-
-    /// <summary>
-    /// The newest state version of the release that created the cluster. A new cluster raises its state version only
-    /// once all members have started. If the nodes were upgraded by then, it still stops at this one, so that they can
-    /// be downgraded to that release.
-    /// </summary>
-    public int BegunWith { get; init; } = EntryCodec.Format;
-
-    /// <summary>The state version that every node can apply, even if it has reported none.</summary>
+    /// <summary>The state version of a cluster that has never raised it.</summary>
     public const int FirstVersion = 2;
 
-    /// <summary>
-    /// The state version that is assumed for a cluster that never raised it. It defaults to <see cref="FirstVersion"/>.
-    /// </summary>
+    /// <summary>A test replaces <see cref="FirstVersion"/> with this, so that its log needs no raise.</summary>
     internal int FirstStateVersion { get; init; } = FirstVersion;
-
-    /// <summary>
-    /// The protocols that this node speaks with the others; two nodes use the newest that both speak.
-    /// </summary>
-    internal ProtocolRange Protocols { get; init; } = ProtocolRange.Local;
 
     /// <summary>Who decides that this node stands for election.</summary>
     public FailoverMode Failover { get; init; }

@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine;
+
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
@@ -10,10 +12,29 @@ internal static class ExclusionMessages
         $"the state version of the cluster is {cluster}, but the version that {node} runs supports only state "
         + $"versions up to {local}: start the version that it ran before, or a newer one (docs/operate/upgrade.md)";
 
+    /// <summary>The message for a peer that can't apply the entries of the floor.</summary>
+    public static string TooOld(string node, int version) =>
+        $"{node} supports only state version {version}, and this release needs {EntryFormats.Floor}: stop all nodes "
+        + "and start them on this release, or first upgrade all of them to 0.8.0, without --state-version "
+        + "(docs/operate/upgrade.md)";
+
+    /// <summary>The message for a node that would join a cluster below the floor.</summary>
+    public static string ClusterTooOld(int version) =>
+        $"the cluster has state version {version}, and this release needs {EntryFormats.Floor}: run 'raftctl upgrade "
+        + "finish' if all its nodes run 0.8.0, and otherwise upgrade it first (docs/operate/upgrade.md)";
+
+    /// <summary>The message for a node whose data is below the floor.</summary>
+    public static string BelowFloor(int version) =>
+        $"the cluster has state version {version}, and this release takes no write below {EntryFormats.Floor}. A "
+        + "leader of this release raises it by itself: start this release on a majority of the voters. If the leader "
+        + "runs 0.8.0, run 'raftctl upgrade finish' (docs/operate/upgrade.md)";
+
     /// <summary>The message for a second process with a member's name.</summary>
     public static string Duplicate(Member member) =>
         $"another process is already running as {member.Id} at {member.Peer}: to move the member, stop that process "
         + "first; to make a separate cluster from a copy, run 'raftctl recover' on the copy (docs/operate/members.md)";
+
+    public static string NotAnotherMember(string caller) => $"{caller} is not another member of this cluster";
 
     public static string Forked(string one, string other) =>
         $"{one} and {other} disagree about the members. If this lasts, one of them follows a copy of the cluster: "

@@ -30,12 +30,6 @@ public static class ExitCode
     /// <summary>What is on disk is damaged, or this replica differs from the others.</summary>
     public const int Corrupt = 7;
 
-    /// <summary>
-    /// This machine's clock was too far from the other nodes' or from the history's. Only earlier versions exit with
-    /// this code; later ones wait.
-    /// </summary>
-    public const int Clock = 8;
-
     public const int Removed = 9;
 
     /// <summary>The cluster does not let this node join.</summary>

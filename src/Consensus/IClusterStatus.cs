@@ -26,13 +26,18 @@ public interface IClusterStatus
     int StateVersion { get; }
 
     /// <summary>
+    /// Why this node takes no write: its data is below <see cref="StateMachine.EntryFormats.Floor"/>. Null otherwise,
+    /// and on a node that began with an empty directory and does not know the cluster's version yet.
+    /// </summary>
+    string? FloorProblem => null;
+
+    /// <summary>
     /// Distinguishes this history from every other: from the one before a restore or a recovery, and from that of a
     /// cluster that was recreated with the same members. It is the same on all members, and an upgrade does not change
     /// it.
     /// </summary>
     /// <remarks>
-    /// It comes with the log, so do not cache it at startup. It is final once this node has applied anything that needs
-    /// state version 3 or later.
+    /// It comes with the log, so do not cache it at startup. It is final once this node has applied a write.
     /// </remarks>
     ulong HistoryId { get; }
 

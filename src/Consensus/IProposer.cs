@@ -50,16 +50,6 @@ public interface IProposer
         ProposalOrigin? origin = null
     );
 
-    /// <summary>
-    /// Ensures that transactions of an entry format may be proposed on this node, which must be the leader. It raises
-    /// the cluster's state version if necessary. A caller that proposes several transactions in order calls this first,
-    /// because one that had to wait for the raise would be overtaken by the later ones.
-    /// </summary>
-    /// <param name="version">The entry format, as <see cref="EntryCodec.FormatOf"/> returns it.</param>
-    /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
-    /// <returns>The rejection; null when they may be proposed.</returns>
-    ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation) => default;
-
     /// <summary>Proposes the deferred transactions. Another caller's proposal may already have included them.</summary>
     void ProposeDeferred();
 
@@ -142,7 +132,7 @@ public abstract record Proposal
     /// <summary>Rejected: too many proposals are waiting. Nothing was appended.</summary>
     public sealed record Overloaded : Proposal;
 
-    /// <summary>Rejected: not all members can apply it yet. Nothing was appended.</summary>
+    /// <summary>Rejected: it needs an upgrade that is not finished. Nothing was appended.</summary>
     /// <param name="Needed">The state version that it needs.</param>
     /// <param name="Current">The cluster's.</param>
     public sealed record TooNew(int Needed, int Current) : Proposal;

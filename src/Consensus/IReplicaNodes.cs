@@ -42,8 +42,7 @@ internal sealed record ReplicaNodes(long Configuration, ImmutableArray<string> N
 internal interface IReplicaLink
 {
     /// <summary>
-    /// The round trip from which <see cref="Pacing"/> decides how many requests may be in flight on a channel. It is
-    /// zero, which allows only one, if the other node is of an older version that serves one request at a time.
+    /// The round trip from which <see cref="Pacing"/> decides how many requests may be in flight on a channel.
     /// </summary>
     TimeSpan PacingOf(PeerChannel channel) => TimeSpan.Zero;
 

@@ -14,19 +14,12 @@ public abstract record MemberChange(string Id)
         /// <inheritdoc cref="ConfiguredMember.IsPromotionAssigned"/>
         public bool IsPromotionAssigned { get; init; }
 
-        /// <inheritdoc cref="ConfiguredMember.IsVoteExpected"/>
-        internal bool IsVoteExpected { get; init; }
-
-        /// <summary>Whether the request names a promotion, but in the form that nodes and older clients send.</summary>
-        internal bool IsPromotionAmbiguous { get; init; }
-
         public ConfiguredMember ToLearner() =>
             new(Member, MemberRole.Learner, IsReplica ? Promotion.Never : Promotion)
             {
                 IsReplica = IsReplica,
                 Zone = Zone,
                 IsPromotionAssigned = IsPromotionAssigned,
-                IsVoteExpected = IsVoteExpected,
             };
     }
 
@@ -46,7 +39,7 @@ public abstract record MemberChange(string Id)
         /// <summary>Whether a demoted voter keeps its promotion, instead of getting the manual one.</summary>
         internal bool KeepsPromotion { get; init; }
 
-        /// <summary>How much it is preferred as the leader. Setting one raises the state version.</summary>
+        /// <summary>How much it is preferred as the leader.</summary>
         public int? Priority { get; init; }
 
         /// <summary>The zone that its node was started with; empty for none.</summary>
@@ -67,25 +60,14 @@ public abstract record MemberChange(string Id)
         internal Member Moved(Member old) => old with { Url = Url ?? old.Url, Peer = Peer ?? old.Peer };
     }
 
-    /// <summary>
-    /// Raises the state version, if all members can apply the newer entries. It concerns no single member, so its id is
-    /// empty.
-    /// </summary>
+    /// <summary>Raises the state version. It concerns no single member, so its id is empty.</summary>
     internal sealed record Raise(int StateVersion) : MemberChange("")
     {
         /// <summary>
-        /// Matters only for a new cluster, which gets the newest version that all its members can apply, up to this
-        /// limit. For example, if 4 is requested, all members can apply 6, and the limit is 5, it gets 5. The limit is
-        /// the version of the release that created the cluster, so that a downgrade to that release stays possible.
+        /// Whether the cluster is new, and has no write. It then gets the newest version that its running members can
+        /// apply, and its <see cref="ClusterConfiguration.Nonce"/>.
         /// </summary>
-        public int MaximumIfNew { get; init; } = int.MaxValue;
-
-        /// <summary>
-        /// Whether this change is certain to reach the log before the cluster's first write. With its first version, a
-        /// new cluster draws the random number that identifies its history. Session tokens may include that number only
-        /// if no write came before it.
-        /// </summary>
-        public bool PrecedesWrites { get; init; }
+        public bool IsFirst { get; init; }
     }
 
     /// <summary>Promotes a learner in the place of a dead voter, which becomes outgoing.</summary>
@@ -126,7 +108,7 @@ public enum MembershipRejection : byte
     /// <summary>The member leads, and no other node can take over now.</summary>
     NobodyToLead = 8,
 
-    /// <summary>Members could not apply or read it: their version is older, or may be.</summary>
+    /// <summary>Members could not apply the state version: their release is older, or may be.</summary>
     MembersTooOld = 9,
 
     /// <summary>The member is a read replica, which can't get a vote.</summary>

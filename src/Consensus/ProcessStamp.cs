@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus;
 
 /// <summary>
 /// Distinguishes two processes with the same member name. It is never stored, so a copy of a disk does not share it.
-/// Releases before 0.7.0 send none, which reads as <see cref="Unknown"/>.
+/// A caller that only asks for the time sends none, which reads as <see cref="Unknown"/>.
 /// </summary>
 /// <param name="Id">A random number that the process draws at startup.</param>
 /// <param name="AddressHash">The hash of the URL and the peer address that the process advertises.</param>

@@ -16,13 +16,7 @@ internal sealed record TextFormat(string Name, TextConverter Convert, Func<ReadO
 /// <param name="Name">The column's <c>type</c>.</param>
 /// <param name="Json">The kind of its values: <c>True</c> for both Booleans, and <c>Undefined</c> for any.</param>
 /// <param name="Format">The rule for its texts; null for none.</param>
-/// <param name="FirstStateVersion">The oldest state version whose nodes know it.</param>
-internal sealed record ColumnKind(
-    string Name,
-    JsonValueKind Json,
-    TextFormat? Format = null,
-    byte FirstStateVersion = 0
-)
+internal sealed record ColumnKind(string Name, JsonValueKind Json, TextFormat? Format = null)
 {
     public static ColumnKind String { get; } = new("string", JsonValueKind.String);
 
@@ -38,12 +32,7 @@ internal sealed record ColumnKind(
 
     /// <summary>A timestamp. Definitions have it as a string with a format.</summary>
     public static ColumnKind Time { get; } =
-        new(
-            "string",
-            JsonValueKind.String,
-            new(StoredTime.Format, TimeText.Convert, StoredTime.Matches),
-            FirstStateVersion: 7
-        );
+        new("string", JsonValueKind.String, new(StoredTime.Format, TimeText.Convert, StoredTime.Matches));
 
     public static IReadOnlyList<ColumnKind> All { get; } = [String, Number, Boolean, Object, Array, Any, Time];
 

@@ -13,7 +13,7 @@ public sealed record IdempotencyOptions(string Key, Hash128 RequestHash, long Ke
     /// <summary>The longest key, in bytes of UTF-8.</summary>
     public const int MaximumKeyLength = 512;
 
-    /// <summary>Links retries across sites. Only sites set it, from <see cref="EntryFormats.OfReceipts"/> on.</summary>
+    /// <summary>Links retries across sites. Only sites set it.</summary>
     public SiteAttempt Attempt { get; init; }
 
     /// <summary>The key and hash as the client sent them, before any site forwarded the request.</summary>

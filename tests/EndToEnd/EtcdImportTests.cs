@@ -187,25 +187,6 @@ public sealed class EtcdImportTests
     }
 
     [Fact]
-    public async Task A_cluster_with_an_earlier_state_version_gets_the_order_too()
-    {
-        await using var node = await TestNode.LeaderAsync(history: new History(TestNode.ClusterId + 1, 1));
-        await using var cluster = await TestCluster.StartAsync(1, "--state-version", "4");
-        var source = new EtcdClient(node);
-        foreach (var key in (string[])["job/2", "job/1", "a", "job/2", "job/2"])
-        {
-            await PutAsync(source, key, "", 0);
-        }
-
-        var run = (
-            await RaftctlRun.OfAsync(cluster.Nodes, "import", "--from-etcd", UrlOf(node), "--until-equal")
-        ).Succeeds();
-        Assert.Contains("the version of each key is reset", run.Error, StringComparison.Ordinal);
-        using var http = EtcdClient.Connect(cluster.Nodes[0].Settings.Http);
-        Assert.Equal(Ranks(await RowsAsync(source)), Ranks(await RowsAsync(new EtcdClient(http))));
-    }
-
-    [Fact]
     public async Task A_cluster_is_not_copied_to_itself_and_who_is_not_there_is_named()
     {
         await using var node = await TestNode.LeaderAsync();

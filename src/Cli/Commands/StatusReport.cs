@@ -137,15 +137,6 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
 /// <summary>The views of all nodes, and the conclusions from comparing them.</summary>
 internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Leader, long Commit, bool ReplicasDiffer)
 {
-    /// <summary>
-    /// The newest state version that this release's nodes support. The state version determines which log and storage
-    /// formats a cluster uses.
-    /// </summary>
-    internal const int NewestStateVersion = 10;
-
-    /// <summary>The newest state version that a cluster can reach while a voter is down.</summary>
-    internal const int LastRaisedWithoutAll = 8;
-
     /// <summary>Which members may be stopped; null if no node has responded.</summary>
     internal RedundancyInfo? Redundancy { get; init; }
 

@@ -38,7 +38,7 @@ internal sealed partial class Rebuild(
     private const long NothingLost = 0;
     private const long LossUnknown = long.MaxValue;
 
-    private readonly TaskCompletionSource _termKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile bool _isTermKnown;
     private readonly BackgroundLoops _loops = new();
     private volatile bool _isComplete = storage.RebuildReason is null;
     private volatile bool _isNew = storage.IsNew;
@@ -66,12 +66,9 @@ internal sealed partial class Rebuild(
         Disk switch
         {
             DiskState.Intact => RecoveryStage.Done,
-            _ when _termKnown.Task.IsCompleted => RecoveryStage.CatchingUp,
+            _ when _isTermKnown => RecoveryStage.CatchingUp,
             _ => RecoveryStage.TermUnknown,
         };
-
-    /// <summary>Completes when a node that had lost its term has learned the current one.</summary>
-    public Task TermKnown => _termKnown.Task;
 
     /// <summary>Why the node is being rebuilt; null when it is not.</summary>
     public string? Reason => _isComplete ? null : storage.RebuildReason;
@@ -93,7 +90,7 @@ internal sealed partial class Rebuild(
             Log.Begun(logger, storage.RebuildReason!);
             if (storage.LostLogEnd is not null)
             {
-                _termKnown.TrySetResult();
+                _isTermKnown = true;
             }
 
             Run(RebuildAsync);
@@ -115,7 +112,7 @@ internal sealed partial class Rebuild(
             Volatile.Write(ref _lostUpTo, storage.Applied.Revision);
             storage.EndRebuild();
             _isNew = false;
-            _termKnown.TrySetResult();
+            _isTermKnown = true;
         }
     }
 
@@ -213,7 +210,7 @@ internal sealed partial class Rebuild(
     /// </summary>
     private async Task<bool> LearnTermAsync(PeerMember leader, CancellationToken token)
     {
-        if (_termKnown.Task.IsCompleted)
+        if (_isTermKnown)
         {
             return true;
         }
@@ -226,7 +223,7 @@ internal sealed partial class Rebuild(
         }
 
         Persistent.RaiseTerm(reply.Term);
-        _termKnown.TrySetResult();
+        _isTermKnown = true;
         return true;
     }
 

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// </summary>
 internal static class ConfigurationCodec
 {
-    /// <summary>The newest format. It adds two promotions, and <see cref="OutgoingVoter"/>.</summary>
+    /// <summary>The format that is written. It adds two promotions, and <see cref="OutgoingVoter"/>.</summary>
     private const byte Format = 7;
 
     private const byte FormatWithReplicas = 6;
@@ -19,14 +19,6 @@ internal static class ConfigurationCodec
     /// The format that adds the nonce, a random number that a new cluster draws once; 0 means that it has none.
     /// </summary>
     private const byte FormatWithNonce = 4;
-
-    /// <summary>The format without a nonce, in which members may have DNS names.</summary>
-    private const byte FormatWithDnsNames = 3;
-
-    /// <summary>
-    /// The format in which all members have IP addresses. It is still written where it suffices, for older nodes.
-    /// </summary>
-    private const byte FormatWithIpAddresses = 2;
 
     private const byte FormatWithoutStateVersion = 1;
 
@@ -46,16 +38,11 @@ internal static class ConfigurationCodec
 
     public static byte[] Encode(ClusterConfiguration configuration)
     {
-        var format = FormatOf(configuration);
         var bytes = new byte[MaxMemberLength * (configuration.Members.Length + 1)];
         var writer = new SpanWriter(bytes);
-        writer.U8(format);
+        writer.U8(Format);
         writer.U16(checked((ushort)configuration.StateVersion));
-        if (format >= FormatWithNonce)
-        {
-            writer.U64(configuration.Nonce);
-        }
-
+        writer.U64(configuration.Nonce);
         writer.U16(checked((ushort)configuration.Members.Length));
         foreach (var member in configuration.Members)
         {
@@ -68,16 +55,9 @@ internal static class ConfigurationCodec
             writer.ShortText(member.Id);
             writer.ShortText(Addresses.Format(member.Member.Url));
             writer.ShortText(member.Member.Peer.ToString());
-            if (format >= FormatWithPriorities)
-            {
-                writer.U16(checked((ushort)(member.AssignedPriority ?? NoPriority)));
-            }
-
-            if (format >= FormatWithReplicas)
-            {
-                writer.U8(member.IsReplica ? (byte)1 : (byte)0);
-                writer.ShortText(member.Zone ?? "");
-            }
+            writer.U16(checked((ushort)(member.AssignedPriority ?? NoPriority)));
+            writer.U8(member.IsReplica ? (byte)1 : (byte)0);
+            writer.ShortText(member.Zone ?? "");
         }
 
         return bytes[..writer.Offset];
@@ -127,20 +107,6 @@ internal static class ConfigurationCodec
 
         return new ClusterConfiguration(members, stateVersion) { Nonce = nonce };
     }
-
-    /// <summary>The oldest format that holds the configuration, so that older nodes read all that they can.</summary>
-    private static byte FormatOf(ClusterConfiguration configuration) =>
-        configuration switch
-        {
-            _ when configuration.Members.Any(static member =>
-                    member.IsPromotionAssigned || member.IsVoteExpected || member.IsOutgoing
-                ) => Format,
-            { HasReplicasOrZones: true } => FormatWithReplicas,
-            { HasPriorities: true } => FormatWithPriorities,
-            { Nonce: not 0 } => FormatWithNonce,
-            { HasNames: true } => FormatWithDnsNames,
-            _ => FormatWithIpAddresses,
-        };
 
     private static ConfiguredMember ReadMember(ref SpanReader reader, byte format)
     {

@@ -5,9 +5,15 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Configurations;
 
 /// <summary>Encodes and decodes the file of the <see cref="ConfigurationStore"/>.</summary>
+/// <remarks>
+/// From state version 11 on, the file's version is the highest state version in it. Every release checks that number
+/// before it opens the log or the rows, and the file is written before the log gets an entry of that version. So a
+/// release that is too old refuses the directory, and never meets an entry that it can't apply.
+/// </remarks>
 internal static class ConfigurationFile
 {
-    private const int Version = 1;
+    private const int PlainVersion = 1;
+    private const int FirstStateVersionAsVersion = 11;
 
     // The file's layout: magic (8 bytes), version (4), count (4); for each configuration its index (8), term (8),
     // length (4) and bytes; a checksum (8) of all that.
@@ -26,7 +32,7 @@ internal static class ConfigurationFile
         var bytes = new byte[HeaderLength + payloads.Sum(payload => 8 + 8 + 4 + payload.Length) + ChecksumLength];
         var writer = new SpanWriter(bytes);
         writer.Bytes(Magic);
-        writer.U32(Version);
+        writer.U32((uint)VersionOf(known));
         writer.U32((uint)known.Length);
         foreach (var (one, payload) in known.Zip(payloads))
         {
@@ -38,6 +44,11 @@ internal static class ConfigurationFile
         SmallFile.WriteChecksum(bytes);
         return bytes;
     }
+
+    private static int VersionOf(ConfigurationAt[] known) =>
+        known.Max(static one => one.Configuration.StateVersion) is >= FirstStateVersionAsVersion and var highest
+            ? highest
+            : PlainVersion;
 
     private static bool IsIntact(ReadOnlySpan<byte> bytes) =>
         bytes.Length >= HeaderLength + ChecksumLength
@@ -55,9 +66,9 @@ internal static class ConfigurationFile
             return null;
         }
 
-        if (BinaryPrimitives.ReadInt32LittleEndian(bytes[VersionOffset..]) is var version && version > Version)
+        if (BinaryPrimitives.ReadInt32LittleEndian(bytes[VersionOffset..]) is > EntryCodec.Format and var version)
         {
-            return $"format version {version}";
+            return $"state version {version}";
         }
 
         // Stop at the first configuration of a newer format. The rest need not be read.
@@ -85,7 +96,7 @@ internal static class ConfigurationFile
     /// <summary>Parses the file; null if it is damaged.</summary>
     public static ConfigurationAt[]? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (!IsIntact(bytes) || BinaryPrimitives.ReadInt32LittleEndian(bytes[VersionOffset..]) != Version)
+        if (!IsIntact(bytes))
         {
             return null;
         }

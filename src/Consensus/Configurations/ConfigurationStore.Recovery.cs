@@ -75,7 +75,7 @@ internal sealed partial class ConfigurationStore
     {
         var applied = _known.LastOrDefault(one => one.Index <= index && one.Term <= term, _known[0]);
 
-        // Earlier releases keep cancelled configurations.
+        // A file that DropCancelled has not checked up to this term may have cancelled configurations.
         if (applied != _known[0] && applied.Term < term && applied.Term > _checkedTerm)
         {
             throw new UncertainMembersException(_path, applied.Index);

@@ -23,7 +23,7 @@ internal sealed class ProposalForwarder(
     /// proposed, and the caller may forward the request itself.
     /// </returns>
     public ValueTask<Proposal[]?> ProposeAsync(Member leader, ProposalBatch batch, CancellationToken cancellation) =>
-        peers.Find(leader.Id)?.Link is { AcceptsProposals: true } link
+        peers.Find(leader.Id)?.Link is { StateVersion: > 0 } link
             ? QueueTo(link, leader).ProposeAsync(batch, cancellation)
             : ValueTask.FromResult<Proposal[]?>(null);
 

@@ -52,6 +52,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     public int StateVersion => _parts.Report.StateVersion;
 
+    public string? FloorProblem => _parts.Report.FloorProblem;
+
     public ulong HistoryId => _parts.Replicas.HistoryId;
 
     /// <summary>
@@ -185,9 +187,6 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         };
     }
 
-    public ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation) =>
-        Core.Versions.AllowAsync(version, cancellation);
-
     public ValueTask<Proposal[]?> ProposeToAsync(
         Member leader,
         IReadOnlyList<ReadOnlyMemory<byte>> transactions,
@@ -195,12 +194,17 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         long authorizedAt,
         CancellationToken cancellation,
         ProposalOrigin? origin = null
-    ) => _parts.Forwarder.ProposeAsync(leader, new(transactions, wait, authorizedAt, origin), cancellation);
+    ) =>
+        // Only the leader knows how to encode a write for a cluster that may be below the floor.
+        Core.Versions.IsBelowFloor
+            ? default
+            : _parts.Forwarder.ProposeAsync(leader, new(transactions, wait, authorizedAt, origin), cancellation);
 
     public TimeSpan? ClockLeadOf(string node) => Clock.LeadOf(node);
 
     public IAttemptWatch? WatchAttempt(long term, TimeSpan? timeLeft, int firstPart, int parts) =>
-        _parts.Attempts.Begin(term, timeLeft, firstPart, parts);
+        // Below the floor, a leader may not tag the transactions, so the log would not show what became of them.
+        _parts.Attempts.Begin(term, timeLeft, firstPart, Core.Versions.IsBelowFloor ? 0 : parts);
 
     public ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation) =>
         Core.ReadIndex.ConfirmLeadershipAsync(cancellation);

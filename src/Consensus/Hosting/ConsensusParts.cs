@@ -66,11 +66,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
         // The rows.
         var revisions = Revisions = new ProgressGate(rows.Applied.Revision);
-        var attempts = Attempts = new AttemptTracker(
-            () => progress.Committed,
-            index => options.StateVersionOf(configurations.NewestUpTo(log, index).Configuration),
-            time
-        );
+        var attempts = Attempts = new AttemptTracker(() => progress.Committed, time);
         var applying = _applying = new ApplyLoop(
             log,
             rows,
@@ -280,7 +276,6 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         new(
             options.ClusterId,
             options.Self.Id,
-            options.Protocols,
             options.StateVersion,
             Configuration: () => storage.Newest.Index,
             Removed: (index, message) => Core.ConfigurationWatch.OnRemovalReported(index, message)

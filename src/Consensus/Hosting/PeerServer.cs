@@ -91,11 +91,10 @@ internal sealed partial class PeerServer(
             return;
         }
 
-        var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
         if (hello.Channel == PeerChannel.Identity)
         {
             // This must not probe the caller in turn, or two nodes would wait for each other.
-            await served.RespondAsync(new(Frame.Welcome(CreateWelcome(hello, protocol))));
+            await served.RespondAsync(new(Frame.Welcome(CreateWelcome(hello))));
             return;
         }
 
@@ -121,8 +120,8 @@ internal sealed partial class PeerServer(
                 identity.OnLogReport?.Invoke(hello.From, hello.HistorySpan, hello.LogReport);
             }
 
-            await served.RespondAsync(new(Frame.Welcome(CreateWelcome(hello, protocol))));
-            served.ReportInterval = protocol >= Frame.FirstWithStreaming ? options.HeartbeatInterval : null;
+            await served.RespondAsync(new(Frame.Welcome(CreateWelcome(hello))));
+            served.ReportInterval = options.HeartbeatInterval;
             served.OnPartialAppend = term => _handler?.ReceivingAppend(hello.From, term);
             while (await served.ReadAsync() is { } frame && await CheckCloneAgainAsync(connection, hello) is null)
             {
@@ -132,7 +131,7 @@ internal sealed partial class PeerServer(
                     // reply.
                     var (append, entries, frames) = served.JoinAppends(frame.Body);
                     ThrowIfNoLongerServed(connection, hello);
-                    var reply = await AppendAsync(hello.From, protocol, append, entries, connection.ConnectionClosed);
+                    var reply = await AppendAsync(hello.From, append, entries, connection.ConnectionClosed);
                     for (; frames > 0; frames--)
                     {
                         await served.RespondAsync(new(reply));
@@ -202,7 +201,9 @@ internal sealed partial class PeerServer(
                 return hello;
             }
 
-            await served.RespondAsync(new(Frame.Text(FrameKind.Refusal, HelloRejection.NotAnotherMember(hello.From))));
+            await served.RespondAsync(
+                new(Frame.Text(FrameKind.Refusal, ExclusionMessages.NotAnotherMember(hello.From)))
+            );
             return null;
         }
 
@@ -252,10 +253,9 @@ internal sealed partial class PeerServer(
     /// Builds the welcome. Its log report says how far this node has seen the caller's log reach. A caller that has
     /// less learns that its folder was rolled back.
     /// </summary>
-    private Frame.WelcomeBody CreateWelcome(in Frame.HelloBody hello, ushort protocol) =>
+    private Frame.WelcomeBody CreateWelcome(in Frame.HelloBody hello) =>
         new(
             clocks.WallClockMs,
-            protocol,
             identity.StateVersion,
             identity.HistorySpan(),
             clocks.ClusterTimeMs,
@@ -266,14 +266,14 @@ internal sealed partial class PeerServer(
             Members = identity.Members(),
         };
 
-    /// <summary>The frame that tells a caller to exit; null for an earlier release, which can't read it.</summary>
+    /// <summary>The frame that tells a caller to exit; null for one that has reported no members.</summary>
     /// <param name="removedBy">The index of the configuration that removed the caller; 0 for a clone.</param>
     private byte[]? ExclusionOf(in Frame.HelloBody hello, long removedBy, string message) =>
         hello.Members is not null && identity.Members() is { } own ? Frame.Excluded(own, removedBy, message) : null;
 
     private ValueTask<CloneRejection?> CheckCloneAtHelloAsync(ConnectionContext connection, in Frame.HelloBody hello)
     {
-        // An earlier release reports only the index of its configuration.
+        // A caller that only asks for the time reports just the index of its configuration.
         var isCommitted = hello.LogReport.Committed.Index >= hello.Configuration;
         return clones.AdmitAsync(
             hello.From,
@@ -375,9 +375,7 @@ internal sealed partial class PeerServer(
 
         return hello switch
         {
-            _ when identity.Protocols.NewestCommon(hello.Protocols) is null =>
-                $"{identity.NodeId} speaks {identity.Protocols}, but {hello.From} speaks {hello.Protocols}: only "
-                    + "nodes of consecutive releases are sure to be compatible; see docs/operate/upgrade.md",
+            { StateVersion: < EntryFormats.Floor } => ExclusionMessages.TooOld(hello.From, hello.StateVersion),
             _ when hello.ClusterId != identity.ClusterId =>
                 $"{identity.NodeId} belongs to cluster {identity.ClusterId:x16}, not {hello.ClusterId:x16}. If one "
                     + "of them was restored or recovered, restart each node of the other with --join, and with a new "
@@ -388,7 +386,7 @@ internal sealed partial class PeerServer(
                 hello.From
             ),
             _ when hello.Channel == PeerChannel.Identity => null,
-            _ when hello.From == identity.NodeId || IsUnknown(hello) => HelloRejection.NotAnotherMember(hello.From),
+            _ when hello.From == identity.NodeId || IsUnknown(hello) => ExclusionMessages.NotAnotherMember(hello.From),
             _ when _handler is null => $"{identity.NodeId} {HelloRejection.StartingOrStopping}",
             _ => identity.CheckExposure(hello.From, hello.HistorySpan, hello.Members),
         };
@@ -407,15 +405,12 @@ internal sealed partial class PeerServer(
 
     private async ValueTask<byte[]> AppendAsync(
         string leader,
-        ushort protocol,
         AppendRequest append,
         LogEntry[] entries,
         CancellationToken token
     )
     {
-        // An older leader would ignore this node's report that it is still recovering from a lost disk.
-        var leaderSupportsRecovery = protocol >= Frame.FirstWithRecovery;
-        var reply = await Handler.AppendAsync(leader, append, entries, leaderSupportsRecovery, token);
+        var reply = await Handler.AppendAsync(leader, append, entries, token);
 
         // The leader needs this node's free space, to reject writes that would not fit on a majority.
         var diskSpace = options.DiskSpace?.Invoke();

@@ -37,9 +37,8 @@ internal sealed class PeerService(
         string leader,
         AppendRequest request,
         LogEntry[] entries,
-        bool leaderSupportsRecovery,
         CancellationToken token
-    ) => core.AppendAsync(leader, request, entries, leaderSupportsRecovery, token);
+    ) => core.AppendAsync(leader, request, entries, token);
 
     void IPeerHandler.ReceivingAppend(string leader, long term) => core.OnReceivingAppend(leader, term);
 

@@ -13,14 +13,13 @@ internal sealed partial class RaftCore
 
     /// <summary>
     /// Handles a leader's entries or heartbeat. A node that has lost its disk may have been in a later term than it
-    /// knows (<see cref="RecoveryStage.TermUnknown"/>), so its response must not count toward a majority. With
-    /// <paramref name="leaderSupportsRecovery"/>, the leader sees that in the response's stage.
+    /// knows (<see cref="RecoveryStage.TermUnknown"/>), so its response must not count toward a majority. The
+    /// leader sees that in the response's stage.
     /// </summary>
     public async ValueTask<AppendReply> AppendAsync(
         string leader,
         AppendRequest request,
         LogEntry[] entries,
-        bool leaderSupportsRecovery,
         CancellationToken token
     )
     {
@@ -36,32 +35,22 @@ internal sealed partial class RaftCore
             throw new InvalidDataException($"{leader} leads by an outdated list of voters");
         }
 
-        while (true)
+        // Read the stage first, so that the request is checked against the term that the recovery has learned.
+        var recovery = Rebuild.Stage;
+        var result = await ReceiveAppendAsync(leader, request, entries, token);
+
+        // A node whose folder was rolled back reports that it is catching up, like one that is being rebuilt.
+        var isRolledBack = recovery == RecoveryStage.Done && RollbackDetector.Reason is not null;
+
+        // The library reports the request's own end. A leader that only polls needs what a feeder has brought.
+        var fed = request is { PreviousIndex: 0 } && IsReplica ? Progress.Committed : 0;
+        return new AppendReply(result.Term, Math.Max(result.Value.LastIndex, fed), (byte)result.Value.Result)
         {
-            // Read the stage first, so that the request is checked against the term that the recovery has learned.
-            var recovery = Rebuild.Stage;
-            var result = await ReceiveAppendAsync(leader, request, entries, token);
-            var mayRespond = recovery != RecoveryStage.TermUnknown || leaderSupportsRecovery;
-            if (mayRespond)
-            {
-                // A node whose folder was rolled back reports that it is catching up, like one that is being rebuilt.
-                var isRolledBack = recovery == RecoveryStage.Done && RollbackDetector.Reason is not null;
-
-                // The library reports the request's own end. A leader that only polls needs what a feeder has brought.
-                var fed = request is { PreviousIndex: 0 } && IsReplica ? Progress.Committed : 0;
-                return new AppendReply(result.Term, Math.Max(result.Value.LastIndex, fed), (byte)result.Value.Result)
-                {
-                    Recovery = isRolledBack ? RecoveryStage.CatchingUp : recovery,
-                    // From these two, the leader decides whether to hand over its leadership, and to whom.
-                    CannotConnectToLeader = Reachability.UnreachableReason(leader) is not null,
-                    VotersReached = _reach.Count,
-                };
-            }
-
-            // A leader of an older version counts every response, so it gets none until this node knows its term. The
-            // request is then checked again, against that term.
-            await Rebuild.TermKnown.WaitAsync(token);
-        }
+            Recovery = isRolledBack ? RecoveryStage.CatchingUp : recovery,
+            // From these two, the leader decides whether to hand over its leadership, and to whom.
+            CannotConnectToLeader = Reachability.UnreachableReason(leader) is not null,
+            VotersReached = _reach.Count,
+        };
     }
 
     /// <summary>

@@ -132,8 +132,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             progress,
             configurations,
             leads: () => raft.LeadsWithCommit,
-            revision: () => storage.Applied.Revision,
-            time
+            revision: () => storage.Applied.Revision
         );
 
         // Tracks how far each voter has the log on its disk.
@@ -356,9 +355,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Changes the members, unless this node is handing over its leadership.</summary>
     public async ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation)
     {
-        // A new cluster first gets its state version, because that is a membership change too, and only one may run at
-        // a time. InitializeAsync returns false if this node does not lead, or the time is up.
-        if (Versions.NeedsInitialVersion && !await Versions.InitializeAsync(cancellation))
+        // The raise is a membership change too, and only one may run at a time.
+        if (!await Versions.ReachFloorAsync(cancellation))
         {
             return new MembershipResponse.NotLeader();
         }

@@ -6,6 +6,7 @@ using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Writes;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Hosting;
 
@@ -82,6 +83,12 @@ internal sealed class StatusReport(
 
     /// <summary>The newest entry format that may be proposed.</summary>
     public int StateVersion => options.StateVersionOf(configurations.Newest(log).Configuration);
+
+    /// <inheritdoc cref="IClusterStatus.FloorProblem"/>
+    public string? FloorProblem =>
+        StateVersion is < EntryFormats.Floor and var version && !rebuild.IsNew
+            ? ExclusionMessages.BelowFloor(version)
+            : null;
 
     /// <summary>This node's role, the leader and the term.</summary>
     public LeadershipInfo Leadership

@@ -29,11 +29,8 @@ internal sealed record AddressClaim(ProcessStamp Caller, MembersReport Claimed, 
             || (MayBeReplica && report.Members.SequenceEqual(Claimed.Members))
         );
 
-    /// <summary>
-    /// The caller itself responds at a known address if only its URL has changed. A process of an earlier release can't
-    /// be asked, and an upgrade must not stall on it.
-    /// </summary>
-    public bool IsConfirmedBy(ProcessStamp? responder) => responder == Caller || responder == ProcessStamp.Unknown;
+    /// <summary>The caller itself responds at a known address if only its URL has changed.</summary>
+    public bool IsConfirmedBy(ProcessStamp? responder) => responder == Caller;
 
     /// <summary>
     /// The operator's options may be outdated, so they never overrule a member that has a leader. They count only for a

@@ -74,12 +74,8 @@ internal sealed partial class MembershipChanges(
                 HealthOf: id => HealthOf(id, term)
             )
             {
-                // A member reports both when its connection (Link) opens. Until then, assume that it supports neither.
-                SupportsDnsNames = id =>
-                    id == self
-                    || newest.Configuration.StateVersion >= EntryFormats.OfOutgoingVoters
-                    || peers.Find(id)?.Link?.SupportsDnsNames == true,
                 Replicas = Replicas,
+                // A member reports it when its connection (Link) opens.
                 StateVersionOf = id => id == self ? stateVersion : peers.Find(id)?.Link?.StateVersion ?? 0,
                 LedFor = time.GetElapsedTime(Volatile.Read(ref _ledSince)),
                 // The random number that identifies a new cluster.
@@ -163,7 +159,7 @@ internal sealed partial class MembershipChanges(
             }
 
             var before = preparedUnder.Configuration.StateVersion;
-            var isFirstVersion = change is MemberChange.Raise { StateVersion: ClusterConfiguration.Undecided };
+            var isFirstVersion = change is MemberChange.Raise { IsFirst: true };
             if (response is MembershipResponse.Done { Changed: true } && next.StateVersion > before && !isFirstVersion)
             {
                 Log.Raised(logger, next.StateVersion);
@@ -256,7 +252,7 @@ internal sealed partial class MembershipChanges(
         }
         catch (PeerUnavailableException)
         {
-            // The rules judge a silent voter, and one of an older release, by its heartbeats.
+            // The rules judge an unresponsive voter by its heartbeats.
         }
 
         return false;

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus.Members;
 /// Runs the membership work that needs no operator, on a timer. While this node leads, it:
 /// <list type="bullet">
 /// <item>keeps the log flowing to each member, and for a while to removed ones (<see cref="RemovalNotices"/>);</item>
-/// <item>sets a new cluster's state version, the newest format of log entries that may be written;</item>
+/// <item>raises the state version of a new cluster, or of older data, to at least the floor;</item>
 /// <item>promotes a learner to a voter once it has been caught up for a while;</item>
 /// <item>replaces dead voters with spare learners, if that is enabled;</item>
 /// <item>removes the read replicas that stay silent;</item>
@@ -27,8 +27,6 @@ internal sealed partial class MembershipManager(
     ILogger logger
 ) : IAsyncDisposable
 {
-    private const long FirstLogIndex = 1;
-
     private readonly BackgroundLoops _loops = new();
 
     // For each learner that is close behind: the timestamp since which it is, and the log's last index at that moment.
@@ -38,7 +36,7 @@ internal sealed partial class MembershipManager(
     public void Start()
     {
         _loops.Start("membership", OnFailure.EndNode, _ => RunAsync());
-        _loops.Start("first state version", OnFailure.EndNode, _ => InitializeVersionEarlyAsync());
+        _loops.Start("first state version", OnFailure.EndNode, _ => ReachFloorEarlyAsync());
     }
 
     public ValueTask DisposeAsync() => _loops.DisposeAsync();
@@ -53,9 +51,8 @@ internal sealed partial class MembershipManager(
 
             // The connection to a removed member stays open for a while, so that it learns of its removal.
             notices.Refresh();
-            if (leads())
+            if (leads() && await ReachFloorAsync())
             {
-                await InitializeVersionAsync();
                 await PromoteAsync();
                 await ReplaceAsync();
                 await ForgetReplicaAsync();
@@ -69,27 +66,23 @@ internal sealed partial class MembershipManager(
         }
     }
 
-    /// <summary>
-    /// Sets a new cluster's state version as soon as the first entry is applied, so that the first leader need not wait
-    /// for the timer.
-    /// </summary>
-    private async Task InitializeVersionEarlyAsync()
+    /// <summary>Raises the version as soon as the leader's first entry is committed, without waiting for the timer.</summary>
+    private async Task ReachFloorEarlyAsync()
     {
-        if (versions.MayBeNew)
+        while (versions.IsBelowFloor)
         {
-            await progress.Applied.WaitAsync(FirstLogIndex, _loops.Token);
-            await Task.Run(InitializeVersionAsync);
+            var committed = progress.Committed;
+            if (!leads() || !await Task.Run(ReachFloorAsync))
+            {
+                await progress.Applied.WaitAsync(committed + 1, _loops.Token);
+            }
         }
     }
 
-    private async Task InitializeVersionAsync()
+    private async Task<bool> ReachFloorAsync()
     {
-        // A new cluster gets its version at once if all members have reported theirs. Otherwise it is recorded as
-        // undecided, and gets it here after the last report. The common version is 0 until then.
-        if (versions.MayBeNew || (versions.IsUndecided && changes.View.CommonStateVersion > 0))
-        {
-            _ = await versions.InitializeAsync(_loops.Token);
-        }
+        using var expiry = new TimeLimit(options.ElectionTimeout * 8, time, _loops.Token);
+        return await versions.ReachFloorAsync(expiry.Token);
     }
 
     private async Task PromoteAsync()

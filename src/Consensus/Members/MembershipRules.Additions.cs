@@ -1,5 +1,3 @@
-using RaftCluster.StateMachine;
-
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <content>
@@ -10,7 +8,6 @@ internal sealed partial class MembershipRules
 {
     private MembershipDecision DecideAddition(MembershipView view, ConfiguredMember joining)
     {
-        joining = joining with { IsVoteExpected = joining.IsVoteExpected && ReplacesVoters(view) };
         if (DecideTakeover(view, joining) is { } takeover)
         {
             return takeover;
@@ -20,10 +17,7 @@ internal sealed partial class MembershipRules
         switch (view.Current.Find(joining.Id))
         {
             case { } existing when existing.Member == joining.Member && existing.IsReplica == joining.IsReplica:
-                var repeated = WithStorablePromotion(
-                    view,
-                    WithPromotionOf(existing, WhosePromotionWins(existing, joining))
-                );
+                var repeated = WithStorablePromotion(WithPromotionOf(existing, WhosePromotionWins(existing, joining)));
                 return repeated == existing
                     ? new MembershipDecision.Nothing()
                     : new MembershipDecision.Propose(view.Current.With(repeated));
@@ -75,7 +69,7 @@ internal sealed partial class MembershipRules
         }
 
         view = view with { Current = remaining };
-        return CheckAddresses(view, joining) ?? DecideWithinLimit(view, WithStorablePromotion(view, joining));
+        return CheckAddresses(view, joining) ?? DecideWithinLimit(view, WithStorablePromotion(joining));
     }
 
     /// <summary>
@@ -97,13 +91,9 @@ internal sealed partial class MembershipRules
             IsVoteExpected = member.IsVoteExpected || source.IsVoteExpected,
         };
 
-    /// <summary>
-    /// Clears the promotion flags, except on a learner with <c>auto</c> in a state version that can store them. They
-    /// must not raise that version, because replacing a dead member must work during an upgrade, and allow a rollback.
-    /// </summary>
-    private static ConfiguredMember WithStorablePromotion(MembershipView view, ConfiguredMember member) =>
+    /// <summary>Clears the promotion flags, except on a learner with <c>auto</c>.</summary>
+    private static ConfiguredMember WithStorablePromotion(ConfiguredMember member) =>
         member is { IsVoter: false, Promotion: Promotion.Auto }
-        && view.Current.StateVersion >= EntryFormats.OfAssignedPromotions
             ? member with
             {
                 IsVoteExpected = member.IsVoteExpected && !member.IsPromotionAssigned,

@@ -142,11 +142,7 @@ internal sealed partial class MembershipRules
         foreach (var holder in HoldersOfAddresses(view, moved))
         {
             var listed = holder.Member;
-
-            // An earlier release does not report its addresses, so a probe proves only its peer address.
-            var hasArrived =
-                FoundAt(move, moved) is { } found
-                && (found == ProcessStamp.Unknown ? listed.Peer == moved.Member.Peer : found.Advertises(moved.Member));
+            var hasArrived = FoundAt(move, moved)?.Advertises(moved.Member) == true;
             var isVacated = hasArrived && FoundAt(move, holder)?.Contradicts(listed) != false;
 #if CHAOS
             isVacated |= StateMachine.Mutant.Is(StateMachine.MemberMutants.SwapUnverified);

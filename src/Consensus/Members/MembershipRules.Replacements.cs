@@ -20,9 +20,6 @@ internal sealed partial class MembershipRules
     /// <inheritdoc cref="ConsensusOptions.StrictRemoval"/>
     public bool StrictRemoval { get; init; }
 
-    public bool ReplacesVoters(MembershipView view) =>
-        ReplaceAfter is not null && view.Current.StateVersion >= EntryFormats.OfOutgoingVoters;
-
     /// <summary>Whether a learner gets a vote only in a dead voter's place.</summary>
     public bool IsSpare(MembershipView view, ConfiguredMember member)
     {
@@ -39,7 +36,7 @@ internal sealed partial class MembershipRules
 #endif
         return member
                 is { IsVoter: false, Promotion: Promotion.Auto, IsPromotionAssigned: false, IsVoteExpected: false }
-            && ReplacesVoters(view)
+            && ReplaceAfter is not null
             && view.Current.Voters.Count() >= MinVoters;
     }
 
@@ -121,7 +118,7 @@ internal sealed partial class MembershipRules
     private static bool HasNoAddress(ConfiguredMember member) => member.Member.Peer.Host == NoHost;
 
     private bool IsReplaceable(MembershipView view, ConfiguredMember member) =>
-        member.IsVoter ? ReplacesVoters(view) : IsSpare(view, member) && !UnstartedMember.Is(member);
+        member.IsVoter ? ReplaceAfter is not null : IsSpare(view, member) && !UnstartedMember.Is(member);
 
     /// <summary>Whether this leader has not reached a member at its current address for the whole limit.</summary>
     private bool IsDue(MembershipView view, ConfiguredMember member)

@@ -30,9 +30,6 @@ internal sealed record MembershipView(
     Func<string, MemberHealth> HealthOf
 )
 {
-    /// <summary>Whether a member can read a configuration with DNS names, as far as is known.</summary>
-    public Func<string, bool> SupportsDnsNames { get; init; } = static _ => true;
-
     /// <summary>
     /// The newest entry format that a member can apply, as it reported; 0 if it has not reported one.
     /// </summary>
@@ -52,9 +49,6 @@ internal sealed record MembershipView(
     /// <summary>The members that an upgrade waits for: all but the read replicas that don't respond.</summary>
     public IEnumerable<ConfiguredMember> Awaited =>
         Current.Members.Where(member => !member.IsReplica || !HealthOf(member.Id).HasFailed);
-
-    /// <summary>The newest entry format that those can apply; 0 until all have reported theirs.</summary>
-    public int CommonStateVersion => Awaited.Min(member => StateVersionOf(member.Id));
 }
 
 internal abstract record MembershipDecision
@@ -91,86 +85,12 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
     /// </summary>
     private static readonly TimeSpan _deadAfter = TimeSpan.FromSeconds(4);
 
-    /// <summary>
-    /// Decides on a change. One that introduces DNS names is rejected unless all other members can read them.
-    /// </summary>
     public MembershipDecision Decide(MembershipView view, MemberChange change)
     {
         var decision = DecideByKind(view, change);
-        if (decision is MembershipDecision.Propose proposal)
-        {
-            decision = WithVersionThatReads(view, WithSettledReplacement(view, proposal.Next));
-        }
-
-        var down = MustRespond(view, change, decision).Where(id => !Responds(view, id)).ToArray();
-        if (down.Length > 0)
-        {
-            return Reject(
-                MembershipRejection.MembersTooOld,
-                "the state version can be raised only while all voters respond: start or remove "
-                    + $"{string.Join(", ", down)}"
-            );
-        }
-
-        // Older releases can't read a configuration with DNS names (HasNames). If the current one has a name already,
-        // all members have passed this check.
-        if (decision is not MembershipDecision.Propose { Next.HasNames: true } || view.Current.HasNames)
-        {
-            return decision;
-        }
-
-        var older = view
-            .Current.Members.Where(member =>
-                !member.IsReplica && member.Id != change.Id && !view.SupportsDnsNames(member.Id)
-            )
-            .Select(member => member.Id)
-            .ToArray();
-        if (older.Length == 0)
-        {
-            return decision;
-        }
-
-        return Reject(
-            MembershipRejection.MembersTooOld,
-            $"{string.Join(", ", older)} did not report support for DNS names in member addresses: upgrade all nodes "
-                + "to this version first, and use IP addresses until then"
-        );
-    }
-
-    /// <summary>
-    /// The voters that must be running for a decision that raises the state version. One that is down may be in the
-    /// middle of a rollback, and could not start again. A new cluster gets more than was requested, but no more than
-    /// the release that created it has, so only the requested version counts.
-    /// </summary>
-    private static IEnumerable<string> MustRespond(
-        MembershipView view,
-        MemberChange change,
-        MembershipDecision decision
-    ) =>
-        decision is MembershipDecision.Propose { Next.StateVersion: var next }
-        && next > view.Current.StateVersion
-        && ((change as MemberChange.Raise)?.StateVersion ?? next) >= ClusterConfiguration.FirstNeedingAllVoters
-            ? view.Current.Voters.Select(member => member.Id)
-            : [];
-
-    /// <summary>Older releases can't read priorities or read replicas, so the first raises the state version.</summary>
-    private static MembershipDecision WithVersionThatReads(MembershipView view, ClusterConfiguration next)
-    {
-        var needed = next switch
-        {
-            { HasReplicasOrZones: true } => EntryFormats.OfReadReplicas,
-            { HasPriorities: true } => EntryFormats.OfPriorities,
-            _ => 0,
-        };
-        if (next.StateVersion >= needed)
-        {
-            return new MembershipDecision.Propose(next);
-        }
-
-        // A new cluster must get its first version from DecideRaise, which also draws its nonce.
-        return view.CommonStateVersion < needed || next.StateVersion == ClusterConfiguration.Undecided
-            ? RejectTooOld(view, needed)
-            : new MembershipDecision.Propose(next.WithStateVersion(needed));
+        return decision is MembershipDecision.Propose proposal
+            ? new MembershipDecision.Propose(WithSettledReplacement(view, proposal.Next))
+            : decision;
     }
 
     private MembershipDecision DecideByKind(MembershipView view, MemberChange change)
@@ -230,56 +150,37 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
 
     private static MembershipDecision.Reject Reject(MembershipRejection reason, string detail) => new(reason, detail);
 
-    /// <summary>Decides on raising the state version, which requires that all members can apply the new one.</summary>
-    /// <remarks>
-    /// A new cluster starts at version 0, and its first leader requests <c>Undecided</c> (1), which means "the newest
-    /// that all members can apply". If all have reported 6, it gets 6 at once. If one has not reported yet, it gets 1,
-    /// so that a later raise still knows that the cluster is new.
-    /// </remarks>
-    private static MembershipDecision DecideRaise(MembershipView view, MemberChange.Raise raise)
+    /// <summary>
+    /// Decides on raising the state version. The floor needs only a majority, because a peer that can't apply it is not
+    /// admitted. A higher version ends the possibility of a rollback, so it needs all members.
+    /// </summary>
+    private MembershipDecision DecideRaise(MembershipView view, MemberChange.Raise raise)
     {
         var version = raise.StateVersion;
-
-        // A new cluster gets the newest version that its members can apply, up to the request's MaximumIfNew.
-        var isFirstRequest = version == ClusterConfiguration.Undecided && view.Current.StateVersion == 0;
-        var isNew = isFirstRequest || view.Current.StateVersion == ClusterConfiguration.Undecided;
-        if (isNew)
-        {
-            version = Math.Max(version, Math.Min(view.CommonStateVersion, raise.MaximumIfNew));
-        }
-
         if (version <= view.Current.StateVersion)
         {
             return new MembershipDecision.Nothing();
         }
 
-        // All members must be able to apply the version. Undecided allows no new format, so it needs no reports.
-        if (version <= Math.Max(view.CommonStateVersion, ClusterConfiguration.Undecided))
+        if (raise.IsFirst)
         {
-            // A new cluster draws its nonce if its version can store one. An upgraded cluster draws none, because the
-            // ids that it has given out must keep their meaning.
-            var drawsNonce = isNew && version >= ClusterConfiguration.FirstWithNonce;
-            var nonce = drawsNonce ? NewNonce(view, raise.PrecedesWrites) : view.Current.Nonce;
+            // A member that has never started has no data, so nothing binds it to a release. A cluster with data draws
+            // no nonce, because the ids that it has given out must keep their meaning.
+            var reported = view.Current.Members.Select(member => view.StateVersionOf(member.Id)).Where(one => one > 0);
             return new MembershipDecision.Propose(
-                new ClusterConfiguration(view.Current.Members, version) { Nonce = nonce }
+                new ClusterConfiguration(view.Current.Members, reported.Min())
+                {
+                    Nonce = view.DrawNonce() | ClusterConfiguration.PrecedesWritesBit,
+                }
             );
         }
 
-        return RejectTooOld(view, version);
+        return version > EntryFormats.Floor && WhyNotAllApply(view, version) is { } reason
+            ? Reject(MembershipRejection.MembersTooOld, reason)
+            : new MembershipDecision.Propose(view.Current.WithStateVersion(version));
     }
 
-    /// <summary>
-    /// Draws the random number that identifies a new cluster's history. Its lowest bit records whether it is logged
-    /// before the first write, because only then may session tokens include it.
-    /// </summary>
-    private static ulong NewNonce(MembershipView view, bool precedesWrites)
-    {
-        const ulong precedesWritesBit = 1;
-        return precedesWrites ? view.DrawNonce() | precedesWritesBit : view.DrawNonce() & ~precedesWritesBit;
-    }
-
-    /// <summary>Rejects a state version, and names the members that can't apply it.</summary>
-    private static MembershipDecision.Reject RejectTooOld(MembershipView view, int version)
+    private string? WhyNotAllApply(MembershipView view, int version)
     {
         var behind = view
             .Awaited.Select(member => (member.Id, Version: view.StateVersionOf(member.Id)))
@@ -288,11 +189,18 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
                 member.Version == 0
                     ? $"{member.Id} has not reported its version"
                     : $"{member.Id} supports up to {member.Version}"
-            );
-        return Reject(
-            MembershipRejection.MembersTooOld,
-            $"not all members support state version {version}: {string.Join(", ", behind)}"
-        );
+            )
+            .ToList();
+        if (behind.Count > 0)
+        {
+            return $"not all members support state version {version}: {string.Join(", ", behind)}";
+        }
+
+        // A voter that is down may be in the middle of a rollback, and could not start again.
+        var down = view.Current.Voters.Select(voter => voter.Id).Where(id => !Responds(view, id)).ToList();
+        return down.Count > 0
+            ? $"the state version can be raised only while all voters respond: start or remove {string.Join(", ", down)}"
+            : null;
     }
 
     /// <summary>Rejects a member if another one has its URL or its peer address; otherwise returns null.</summary>
@@ -334,7 +242,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
     /// <summary>Decides on a change of a member's addresses, priority or role.</summary>
     private MembershipDecision DecideAlteration(MembershipView view, ConfiguredMember old, MemberChange.Alter alter)
     {
-        var altered = WithStorablePromotion(view, WithChanges(old, alter));
+        var altered = WithStorablePromotion(WithChanges(old, alter));
         if (altered == old)
         {
             return new MembershipDecision.Nothing();

@@ -72,12 +72,6 @@ internal sealed partial class ReplacementReports(MembershipRules rules, Consensu
 
     private IEnumerable<string> WaitsOf(MembershipView view)
     {
-        var isDecided = view.Current.StateVersion != ClusterConfiguration.Undecided;
-        if (rules.ReplaceAfter is not null && !rules.ReplacesVoters(view) && isDecided)
-        {
-            yield return "it has no effect until you run 'raftctl upgrade finish'";
-        }
-
         foreach (var id in view.Current.Members.Where(one => rules.IsSpare(view, one)).Select(one => one.Id))
         {
             yield return rules.UntilDead(view, id, rules.ReplaceAfter) <= TimeSpan.Zero

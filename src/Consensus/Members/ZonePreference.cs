@@ -17,7 +17,7 @@ internal sealed class ZonePreference(MembershipRules rules, TimeProvider time)
 
     /// <summary>Whether a learner must leave the vote to a healthy one of the candidates, in a better zone.</summary>
     public bool MustWait(MembershipView view, ConfiguredMember learner, IEnumerable<ConfiguredMember> candidates) =>
-        rules.ReplacesVoters(view)
+        rules.ReplaceAfter is not null
         && candidates.Any(other =>
             rules.IsHealthy(view, other.Id)
             && rules.ZoneRank(view, other).CompareTo(rules.ZoneRank(view, learner)) < 0

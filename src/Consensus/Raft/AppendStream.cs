@@ -203,7 +203,6 @@ internal sealed class AppendStream
                 Source.Committed,
                 Source.NewestRead,
                 _link.PacingOf(PeerChannel.Entries),
-                _link.SupportsStreaming,
                 Stopwatch.GetElapsedTime(0)
             )
             {

@@ -181,7 +181,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         }
 
         var needsReply = _isHeartbeatDue || _wantedRead > _sentRead;
-        if (needsReply && IsCongested(view))
+        if (needsReply && IsCongested)
         {
             // A heartbeat would queue behind the entries in flight, so bypass them. It may then arrive first, so its
             // previous index is Match, which the member is known to have.
@@ -236,7 +236,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
 
         // This request serves as the heartbeat and confirms the reads, unless so many bytes are in flight that it will
         // arrive late. Both then stay due, and the next plan sends a bypassing heartbeat.
-        if (append.IsBypass || !IsCongested(view))
+        if (append.IsBypass || !IsCongested)
         {
             (_isHeartbeatDue, _sentRead) = (false, append.Read);
         }
@@ -385,7 +385,7 @@ internal sealed class AppendWindow(long term, long next, int chunkBytes)
         return delay == TimeSpan.Zero;
     }
 
-    private bool IsCongested(in LeaderView view) => view.CanBypass && _bytes > SmallBytes;
+    private bool IsCongested => _bytes > SmallBytes;
 
     /// <summary>Stops counting a request as in flight.</summary>
     private void Release(in Append append)

@@ -5,7 +5,6 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// <param name="Last">The last index that the member may get.</param>
 /// <param name="Read">The number of the newest linearizable read. Reads are numbered as they begin.</param>
 /// <param name="RoundTrip">The link's round trip, for <see cref="Pacing"/>.</param>
-/// <param name="CanBypass">Whether the link can send a heartbeat past the entries in flight.</param>
 /// <param name="Now">The time, from any fixed start.</param>
 internal readonly record struct LeaderView(
     long First,
@@ -13,7 +12,6 @@ internal readonly record struct LeaderView(
     long Committed,
     long Read,
     TimeSpan RoundTrip,
-    bool CanBypass,
     TimeSpan Now
 )
 {

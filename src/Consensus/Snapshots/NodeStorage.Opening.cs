@@ -54,8 +54,6 @@ public sealed partial class NodeStorage
             // Both steps delete files, so they come after all checks.
             folders.CleanRows();
             rows = OnRows(static folder => RowStore.Open(folder), folders.Current, mayRebuild);
-            rows.IsAccessJournalReadAt = index =>
-                configurations.NewestUpTo(log, index).Configuration.StateVersion >= EntryFormats.OfAccessJournal;
             applied = OnRows(_ => ReplayAccessChanges(rows, log), folders.Current, mayRebuild);
 
             configurations.DropCancelled(log, applied.Term);

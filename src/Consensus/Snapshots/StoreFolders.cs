@@ -338,7 +338,7 @@ internal sealed partial class StoreFolders
         }
         catch (InvalidDataException)
         {
-            return null; // An earlier version started the transfer, with another format of the manifest.
+            return null; // The manifest has another format, so the transfer begins anew.
         }
     }
 }

@@ -36,7 +36,6 @@ internal static class ClockSurvey
         var identity = new PeerIdentity(
             options.ClusterId,
             options.Self.Id,
-            options.Protocols,
             options.StateVersion,
             Configuration: () => configuration.Index,
             Removed: static (_, _) => { }

@@ -69,7 +69,6 @@ internal static class ForwardingFrames
             }
         }
 
-        // Leaders of earlier releases ignore what follows the batches.
         for (var at = 0; at < batches.Count; at++)
         {
             body.I64(batches[at].AuthorizedAt);
@@ -107,12 +106,12 @@ internal static class ForwardingFrames
             batches[at] = new ProposalBatch(transactions, wait);
         }
 
-        for (var at = 0; at < batches.Length && reader.Remaining > 0; at++)
+        for (var at = 0; at < batches.Length; at++)
         {
             batches[at] = batches[at] with { AuthorizedAt = reader.I64() };
         }
 
-        for (var at = 0; at < batches.Length && reader.Remaining > 0; at++)
+        for (var at = 0; at < batches.Length; at++)
         {
             batches[at] = batches[at] with { Origin = new ProposalOrigin(reader.U64(), reader.I64(), reader.I64()) };
         }
@@ -150,7 +149,6 @@ internal static class ForwardingFrames
             }
         }
 
-        // Nodes of earlier protocols ignore what follows the responses.
         if (leader is { } mark)
         {
             writer.Write(mark.SharedRevision);

@@ -23,7 +23,6 @@ internal static partial class Frame
     /// detect that its folder was rolled back.
     /// </remarks>
     public readonly record struct HelloBody(
-        ProtocolRange Protocols,
         ulong ClusterId,
         PeerChannel Channel,
         long Clock,
@@ -51,7 +50,6 @@ internal static partial class Frame
     /// <param name="LogReport">What it knows of the caller's log.</param>
     public readonly record struct WelcomeBody(
         long Clock,
-        ushort Protocol,
         int StateVersion,
         HistorySpan HistorySpan = default,
         long Time = 0,
@@ -68,14 +66,14 @@ internal static partial class Frame
         Span<byte> bytes = stackalloc byte[MaxHelloLength];
         var body = new SpanWriter(bytes);
         body.U32(Magic);
-        body.U16(hello.Protocols.Highest);
+        body.U16(Protocol); // The highest that the caller speaks.
         body.U64(hello.ClusterId);
         body.U8((byte)hello.Channel);
         body.I64(hello.Clock);
         body.ShortText(hello.From);
         body.ShortText(hello.To);
         body.I64(hello.Configuration);
-        body.U16(hello.Protocols.Lowest);
+        body.U16(Protocol); // The lowest.
         body.U16(checked((ushort)hello.StateVersion));
         body.I64(hello.HistorySpan.FirstWriteTime);
         body.I64(hello.HistorySpan.LastWriteTime);
@@ -96,32 +94,26 @@ internal static partial class Frame
             throw new InvalidDataException("the caller is not a RaftCluster node");
         }
 
-        var highest = reader.U16();
+        // The range of protocols is skipped. A later release that has dropped this one refuses this node's own hello.
+        _ = reader.U16();
         var hello = new HelloBody(
-            new ProtocolRange(highest, highest),
             ClusterId: reader.U64(),
             Channel: (PeerChannel)reader.U8(),
             Clock: reader.I64(),
             From: reader.ShortText(),
             To: reader.ShortText(),
-            Configuration: 0,
+            Configuration: reader.I64(),
             StateVersion: 0
         );
-
-        // The hello of a protocol before FirstWithRange lacks the remaining fields. The server then rejects the
-        // connection because of its protocol number.
-        if (highest < FirstWithRange)
+        _ = reader.U16();
+        hello = hello with { StateVersion = reader.U16() };
+        if (hello.StateVersion < EntryFormats.Floor)
         {
+            // The caller is refused, and the rest may be missing.
             return hello;
         }
 
-        hello = hello with
-        {
-            Configuration = reader.I64(),
-            Protocols = new ProtocolRange(reader.U16(), highest),
-            StateVersion = reader.U16(),
-            HistorySpan = ReadHistorySpan(ref reader),
-        };
+        hello = hello with { HistorySpan = ReadHistorySpan(ref reader) };
         var (historyId, report) = ReadTrailer(ref reader);
         return hello with
         {
@@ -137,7 +129,7 @@ internal static partial class Frame
             FrameKind.Welcome,
             [
                 welcome.Clock,
-                welcome.Protocol,
+                Protocol,
                 welcome.StateVersion,
                 welcome.HistorySpan.FirstWriteTime,
                 welcome.HistorySpan.LastWriteTime,
@@ -150,14 +142,16 @@ internal static partial class Frame
     public static WelcomeBody ReadWelcome(ReadOnlySpan<byte> body)
     {
         var reader = SpanReader.OfUntrusted(body);
-        var welcome = new WelcomeBody(
-            Clock: reader.I64(),
-            Protocol: checked((ushort)reader.I64()),
-            StateVersion: checked((int)reader.I64()),
-            HistorySpan: ReadHistorySpan(ref reader),
-            // An older node's welcome ends before this field.
-            Time: reader.Remaining > 0 ? reader.I64() : 0
-        );
+        var clock = reader.I64();
+        _ = reader.I64(); // The protocol.
+        var welcome = new WelcomeBody(clock, StateVersion: checked((int)reader.I64()));
+        if (welcome.StateVersion < EntryFormats.Floor)
+        {
+            // The node is refused, and the rest may be missing.
+            return welcome;
+        }
+
+        welcome = welcome with { HistorySpan = ReadHistorySpan(ref reader), Time = reader.I64() };
         var (historyId, report) = ReadTrailer(ref reader);
         return welcome with
         {
@@ -193,15 +187,11 @@ internal static partial class Frame
         return (sender, removedBy, message);
     }
 
-    /// <summary>
-    /// Reads the history span's three numbers. Protocols up to 7 send none, which gives an empty history span.
-    /// </summary>
-    private static HistorySpan ReadHistorySpan(ref SpanReader reader) =>
-        reader.Remaining >= 3 * sizeof(long) ? new HistorySpan(reader.I64(), reader.I64(), reader.I64()) : default;
+    private static HistorySpan ReadHistorySpan(ref SpanReader reader) => new(reader.I64(), reader.I64(), reader.I64());
 
     /// <summary>
-    /// The optional end of both frames: the history's id and the log report (since 0.4.0), and the process stamp
-    /// and the members (since 0.7.0). Unknown parts are omitted from the end.
+    /// The optional end of both frames: the history's id, the log report, the process stamp and the members. Unknown
+    /// parts are omitted from the end.
     /// </summary>
     private static long[] TrailerOf(HistorySpan span, LogReport report, ProcessStamp process, MembersReport? members)
     {

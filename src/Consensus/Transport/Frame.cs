@@ -63,30 +63,8 @@ internal enum FrameKind : byte
 /// </summary>
 internal static partial class Frame
 {
-    /// <summary>
-    /// The first protocol whose hello states a range of protocols. Fields that a newer hello appends are skipped.
-    /// </summary>
-    private const ushort FirstWithRange = 4;
-
-    /// <summary>The first protocol in which a leader accepts proposals from followers.</summary>
-    public const ushort FirstWithProposals = 5;
-
-    /// <summary>The first protocol whose nodes can read a configuration with DNS names.</summary>
-    public const ushort FirstWithDnsNames = 6;
-
-    /// <summary>
-    /// The first protocol in which a leader respects a follower's stage of recovery from a lost disk.
-    /// </summary>
-    public const ushort FirstWithRecovery = 8;
-
-    /// <summary>
-    /// The first protocol whose nodes report arriving bytes, have a channel for heartbeats, and serve the requests of
-    /// one connection together.
-    /// </summary>
-    public const ushort FirstWithStreaming = 9;
-
-    /// <summary>The first protocol whose nodes compare their disks.</summary>
-    public const ushort FirstWithDisks = 10;
+    /// <summary>The version of the peer protocol. Peers are admitted by their state versions, and all of them speak it.</summary>
+    public const ushort Protocol = 10;
 
     /// <summary>The maximum length of a frame. A longer one is rejected before any memory is allocated.</summary>
     public const int MaximumLength = 32 << 20;
@@ -165,24 +143,14 @@ internal static partial class Frame
         );
     }
 
-    /// <summary>
-    /// Reads an append reply. Older nodes of this protocol end it before the free disk space, or before the clock, and
-    /// ignore later fields.
-    /// </summary>
     public static AppendReply ReadAppendReply(ReadOnlyMemory<byte> body)
     {
         var reader = SpanReader.OfUntrusted(body.Span);
-        var reply = new AppendReply(Term: reader.I64(), LastIndex: reader.I64(), Response: (byte)reader.I64());
-        if (reader.Remaining == 0)
-        {
-            return reply;
-        }
-
-        return reply with
+        return new AppendReply(Term: reader.I64(), LastIndex: reader.I64(), Response: (byte)reader.I64())
         {
             Free = reader.I64(),
             IsLow = reader.I64() != 0,
-            Clock = reader.Remaining > 0 ? reader.I64() : 0,
+            Clock = reader.I64(),
             Recovery = reader.Remaining > 0 ? (RecoveryStage)reader.I64() : RecoveryStage.Done,
             CannotConnectToLeader = reader.Remaining > 0 && reader.I64() != 0,
             VotersReached = (byte)(reader.Remaining > 0 ? reader.I64() : 0),

@@ -1,14 +1,12 @@
 namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>
-/// The texts of a rejected hello that both ends of a connection recognize. The frame has no code, and released nodes
-/// send and match these words, so they are part of the peer protocol.
+/// The texts of a rejected hello that both ends of a connection recognize. The frame has no code, so these
+/// words are part of the peer protocol.
 /// </summary>
 internal static class HelloRejection
 {
     public const string StartingOrStopping = "is starting or stopping";
-
-    public static string NotAnotherMember(string caller) => $"{caller} is not another member of this cluster";
 
     /// <summary>
     /// Whether a rejection only says that the node is starting or stopping, which is not worth a warning.

@@ -5,16 +5,11 @@ namespace RaftCluster.Node.Consensus.Transport;
 internal interface IPeerHandler
 {
     /// <summary>Handles a leader's entries or heartbeat.</summary>
-    /// <param name="leaderSupportsRecovery">
-    /// Whether the leader's protocol is new enough to respect <see cref="AppendReply.Recovery"/>, in which a follower
-    /// reports that it is still recovering from a lost disk.
-    /// </param>
     /// <param name="token">Cancelled when the leader waits no longer.</param>
     ValueTask<AppendReply> AppendAsync(
         string leader,
         AppendRequest request,
         LogEntry[] entries,
-        bool leaderSupportsRecovery,
         CancellationToken token
     );
 

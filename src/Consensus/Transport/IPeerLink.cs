@@ -14,20 +14,6 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// </summary>
     int StateVersion { get; }
 
-    /// <summary>Whether the other node accepts forwarded proposals; false before its first handshake.</summary>
-    bool AcceptsProposals { get; }
-
-    /// <summary>
-    /// Whether the other node can read a configuration with DNS names; false before its first handshake.
-    /// </summary>
-    bool SupportsDnsNames { get; }
-
-    /// <summary>
-    /// Whether the other node serves several requests of one kind together, and accepts <see cref="BypassAsync"/>;
-    /// false before its first handshake.
-    /// </summary>
-    bool SupportsStreaming => false;
-
     /// <summary>The process that this link talks to, as of the last handshake; null for none.</summary>
     ProcessStamp? Process => null;
 
@@ -53,7 +39,7 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// </summary>
     TimeSpan RoundTripOf(PeerChannel channel) => TimeSpan.Zero;
 
-    TimeSpan IReplicaLink.PacingOf(PeerChannel channel) => SupportsStreaming ? RoundTripOf(channel) : TimeSpan.Zero;
+    TimeSpan IReplicaLink.PacingOf(PeerChannel channel) => RoundTripOf(channel);
 
     /// <summary>Sends a heartbeat that does not queue behind the entries in flight.</summary>
     /// <exception cref="PeerUnavailableException">There was no response.</exception>
@@ -90,7 +76,7 @@ internal interface IPeerLink : IReplicaLink, IDisposable
         throw new PeerUnavailableException("the peer does not support relaying the log to read replicas");
 
     /// <summary>Reports on this node's disk, and asks about the other's.</summary>
-    /// <exception cref="PeerUnavailableException">There was no response, or the node is too old for one.</exception>
+    /// <exception cref="PeerUnavailableException">There was no response.</exception>
     ValueTask<DiskReply> CompareDiskAsync(DiskQuery query, CancellationToken token) =>
         throw new PeerUnavailableException("the peer does not support disk health queries");
 
@@ -173,7 +159,7 @@ internal readonly record struct StateAt(long Index, Hash128 Hash);
 /// <param name="Index">
 /// Its commit index before the round: a read that waits for it sees every acknowledged write.
 /// </param>
-/// <param name="VotersCatchingUp">How many voters are being rebuilt or get a snapshot; 0 from an older leader.</param>
+/// <param name="VotersCatchingUp">How many voters are being rebuilt or get a snapshot.</param>
 internal readonly record struct ReadIndexReply(long Index, long LastIndex, long VotersCatchingUp = 0);
 
 /// <summary>A piece of a snapshot's file.</summary>
@@ -206,10 +192,7 @@ internal readonly record struct SnapshotReply(
     string Reason
 )
 {
-    /// <summary>
-    /// The rejection code for a snapshot that does not fit. Version 0.2.0 ignores the file number in a rejection, and
-    /// sends 0.
-    /// </summary>
+    /// <summary>The rejection code for a snapshot that does not fit.</summary>
     public const int NoSpace = 1;
 
     public bool LacksSpace => Response == SnapshotResponse.Refused && File == NoSpace;
@@ -272,5 +255,5 @@ internal enum VoteKind : byte
 }
 
 /// <summary>A voter's response.</summary>
-/// <param name="Response">0 no, 1 yes; 2 is the no of an older version's leader.</param>
+/// <param name="Response">0 no, 1 yes.</param>
 internal readonly record struct VoteReply(long Term, byte Response);

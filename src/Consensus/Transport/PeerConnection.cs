@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
@@ -36,12 +37,6 @@ internal sealed partial class PeerConnection(
     /// The timeout for securing a connection. That needs CPU time, and so takes seconds on an overloaded machine.
     /// </summary>
     private static readonly TimeSpan _handshakeLimit = TimeSpan.FromSeconds(10);
-
-    /// <summary>
-    /// A node of an older protocol does not report arriving bytes, so a request gets the time that it takes at this
-    /// rate.
-    /// </summary>
-    private const double AssumedBytesPerSecond = 128 << 10;
 
     private readonly RoundTripFloor _roundTrip = new();
     private readonly CancellationTokenSource _closing = new();
@@ -96,11 +91,6 @@ internal sealed partial class PeerConnection(
             }
 
             ThrowIfWouldOverwrite(pipeline.Welcome.HistorySpan);
-            if (pipeline.Welcome.Protocol < Frame.FirstWithStreaming)
-            {
-                limit += TimeSpan.FromSeconds(frame.Length / AssumedBytesPerSecond);
-            }
-
             sent = true;
             var startedAt = _calledAt = Stopwatch.GetTimestamp();
             var reply = await pipeline.CallAsync(frame, expected, read, limit, token);
@@ -141,11 +131,6 @@ internal sealed partial class PeerConnection(
         {
             using var pipeline = await ConnectAsync(PeerChannel.Identity, connectLimit.Value);
             return pipeline.Welcome.Process;
-        }
-        catch (UnexpectedFrameException rejection) when (rejection.Message == HelloRejection.NotAnotherMember(to.Id))
-        {
-            // Before 0.7.0, this is a node's response to a caller with its own name, cluster and history.
-            return ProcessStamp.Unknown;
         }
         catch (Exception lost) when (IsTimeoutOrBrokenConnection(lost))
         {
@@ -313,6 +298,11 @@ internal sealed partial class PeerConnection(
                 token
             );
             var took = Stopwatch.GetElapsedTime(startedAt);
+            if (pipeline.Welcome.StateVersion is < EntryFormats.Floor and var version)
+            {
+                throw Reject("is rejected", ExclusionMessages.TooOld(to.Id, version));
+            }
+
             if (purpose == channel && await CheckWelcomeAsync(pipeline.Welcome) is { } reason)
             {
                 throw Reject("is rejected", reason);
@@ -355,7 +345,6 @@ internal sealed partial class PeerConnection(
 
     private Frame.HelloBody CreateHello(PeerChannel purpose) =>
         new(
-            identity.Protocols,
             identity.ClusterId,
             purpose,
             clocks.WallClockMs,

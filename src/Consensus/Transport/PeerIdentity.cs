@@ -9,7 +9,6 @@ namespace RaftCluster.Node.Consensus.Transport;
 internal readonly record struct PeerIdentity(
     ulong ClusterId,
     string NodeId,
-    ProtocolRange Protocols,
     int StateVersion,
     Func<long> Configuration,
     Action<long, string> Removed

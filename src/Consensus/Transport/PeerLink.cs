@@ -40,7 +40,6 @@ internal sealed class PeerLink : IPeerLink
 
     // What the other node reported in its last handshake; 0 before the first.
     private volatile int _stateVersion;
-    private volatile int _protocol;
 
     public PeerLink(Member to, PeerIdentity identity, ConsensusOptions options, PeerClocks clocks, ILogger logger)
     {
@@ -91,12 +90,6 @@ internal sealed class PeerLink : IPeerLink
     }
 
     public int StateVersion => _stateVersion;
-
-    public bool SupportsDnsNames => _protocol >= Frame.FirstWithDnsNames;
-
-    public bool AcceptsProposals => _protocol >= Frame.FirstWithProposals;
-
-    public bool SupportsStreaming => _protocol >= Frame.FirstWithStreaming;
 
     public ProcessStamp? Process => _host.Process;
 
@@ -161,13 +154,13 @@ internal sealed class PeerLink : IPeerLink
         if (_connectLimit.IsRaised)
         {
             // Each handshake takes seconds anyway, and a leader without the second connection would soon be deposed.
-            await Task.WhenAll(connections.Where(IsServed).Select(each => each.PrepareAsync(token).AsTask()));
+            await Task.WhenAll(connections.Select(each => each.PrepareAsync(token).AsTask()));
         }
 
         foreach (var connection in connections)
         {
             // Stop as soon as the node is unreachable.
-            if (IsServed(connection) && !await connection.PrepareAsync(token))
+            if (!await connection.PrepareAsync(token))
             {
                 return;
             }
@@ -175,7 +168,7 @@ internal sealed class PeerLink : IPeerLink
 
         // This connection is for heartbeats that bypass large entries. Only a distant node needs it in advance; to a
         // near one it opens quickly enough at its first use.
-        if (SupportsStreaming && Pacing.IsLong(_entries.RoundTrip))
+        if (Pacing.IsLong(_entries.RoundTrip))
         {
             await _heartbeats.PrepareAsync(token);
         }
@@ -192,7 +185,6 @@ internal sealed class PeerLink : IPeerLink
     public ValueTask<ReadIndexReply?> RelayConfirmAsync(CancellationToken token) =>
         AskIndexAsync(FrameKind.RelayConfirm, token);
 
-    // Read replicas need a state version whose nodes all know this frame.
     public ValueTask<string[]> FeedAsync(FeedOrder order, CancellationToken token) =>
         _orders.CallAsync(order.ToFrame(), FrameKind.FeedReply, FeedOrder.ReadNames, _callTimeout, token);
 
@@ -211,9 +203,7 @@ internal sealed class PeerLink : IPeerLink
     }
 
     public ValueTask<DiskReply> CompareDiskAsync(DiskQuery query, CancellationToken token) =>
-        IsServed(_disks)
-            ? _disks.CallAsync(query.ToFrame(), FrameKind.CompareDiskReply, DiskReply.Read, _callTimeout, token)
-            : throw new PeerUnavailableException($"{_to} does not support disk health queries");
+        _disks.CallAsync(query.ToFrame(), FrameKind.CompareDiskReply, DiskReply.Read, _callTimeout, token);
 
     public ValueTask<SnapshotReply> SendSnapshotAsync(
         ReadOnlyMemory<byte> frame,
@@ -282,18 +272,10 @@ internal sealed class PeerLink : IPeerLink
         _disks.Dispose();
     }
 
-    /// <summary>Whether the other node's protocol has the connection's channel.</summary>
-    private bool IsServed(PeerConnection connection) =>
-        (connection != _proposals || AcceptsProposals) && (connection != _disks || _protocol >= Frame.FirstWithDisks);
-
     private PeerConnection ReplicaConnection(PeerChannel channel) =>
         _replicaConnections[Array.IndexOf(_replicaChannels, channel)];
 
-    private void OnWelcome(Frame.WelcomeBody welcome)
-    {
-        _stateVersion = welcome.StateVersion;
-        _protocol = welcome.Protocol;
-    }
+    private void OnWelcome(Frame.WelcomeBody welcome) => _stateVersion = welcome.StateVersion;
 
     private static VoteReply ReadVoteReply(ReadOnlyMemory<byte> body)
     {
@@ -306,16 +288,14 @@ internal sealed class PeerLink : IPeerLink
 
     /// <summary>
     /// Parses the reply to <see cref="ConfirmAsync"/>, in which an index of 0 means no confirmation. <c>Clock</c> is
-    /// the other node's wall clock and <c>Time</c> its cluster time, in milliseconds since 1970; each is 0 if it sent
-    /// none.
+    /// the other node's wall clock and <c>Time</c> its cluster time, in milliseconds since 1970.
     /// </summary>
     private static (ReadIndexReply? ReadIndex, long Clock, long Time) ReadConfirmReply(ReadOnlyMemory<byte> body)
     {
         var reader = SpanReader.OfUntrusted(body.Span);
         var readIndex = new ReadIndexReply(Index: reader.I64(), LastIndex: reader.I64());
-        var clock = reader.Remaining > 0 ? reader.I64() : 0;
-        var time = reader.Remaining > 0 ? reader.I64() : 0;
-        readIndex = readIndex with { VotersCatchingUp = reader.Remaining > 0 ? reader.I64() : 0 };
+        var (clock, time) = (reader.I64(), reader.I64());
+        readIndex = readIndex with { VotersCatchingUp = reader.I64() };
         return (readIndex.Index > 0 ? readIndex : null, clock, time);
     }
 }

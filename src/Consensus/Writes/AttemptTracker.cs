@@ -12,16 +12,14 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// its outcome, or that transaction will never be committed. Only a snapshot can hide one.
 /// </remarks>
 /// <param name="committed">This node's commit index.</param>
-/// <param name="stateVersionAt">The state version at an index of the log.</param>
 /// <param name="clock">Cluster time.</param>
-internal sealed class AttemptTracker(Func<long> committed, Func<long, int> stateVersionAt, TimeProvider clock)
+internal sealed class AttemptTracker(Func<long> committed, TimeProvider clock)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<ulong, Watch> _watches = [];
 
     // The random start keeps the ids apart from those of other processes, and a client from guessing one.
     private ulong _lastId = BitConverter.ToUInt64(RandomNumbers.NextBytes(sizeof(ulong))) >> 1;
-    private volatile bool _leadersTag;
     private long _appliedIndex;
     private long _appliedTerm;
 
@@ -42,14 +40,8 @@ internal sealed class AttemptTracker(Func<long> committed, Func<long, int> state
     /// <inheritdoc cref="IProposer.WatchAttempt"/>
     public IAttemptWatch Begin(long term, TimeSpan? timeLeft, int firstPart, int parts)
     {
-        // Only a committed state version binds every leader. It is never lowered.
         var after = committed();
-        if (!_leadersTag && stateVersionAt(after) >= EntryFormats.OfAttemptTags)
-        {
-            _leadersTag = true;
-        }
-
-        var id = _leadersTag && parts > 0 ? Interlocked.Increment(ref _lastId) : 0;
+        var id = parts > 0 ? Interlocked.Increment(ref _lastId) : 0;
         var expires = timeLeft is { } left ? UnixTime.ToMicroseconds(clock.GetUtcNow() + left) : ProposalOrigin.Never;
         var watch = new Watch(this, new ProposalOrigin(id, term, expires), after, firstPart, parts);
         if (id != 0)

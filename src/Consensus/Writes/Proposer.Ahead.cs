@@ -75,8 +75,7 @@ internal sealed partial class Proposer
     }
 
     // A node can't tell whether all disks were rolled back, but a new term follows that in any case.
-    private bool MustRaiseIds(long term) =>
-        options.UniqueIds && term != _idsRaisedIn && Writable.At(versions.Current).RaisedIds;
+    private bool MustRaiseIds(long term) => options.UniqueIds && term != _idsRaisedIn;
 
     /// <summary>
     /// Appends the entry that raises the ids. That completes at once, and no later entry can be committed without it.

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// cluster proposes at once. Under load, the transactions that arrive while entries are in flight share the next one,
 /// which leaves when those are applied, or earlier if <see cref="Pacing.IsEntryDue"/> allows it.
 /// </summary>
-/// <param name="versions">Raises the cluster's state version when an entry's format needs that.</param>
+/// <param name="versions">Decides whether the cluster's state version allows a transaction.</param>
 /// <param name="matches">How far each voter has the log on its disk.</param>
 /// <param name="options">The limits of the queue and of the entries in flight.</param>
 /// <remarks>
@@ -122,21 +122,13 @@ internal sealed partial class Proposer(
             return CountOutcome(new Proposal.NotLeader());
         }
 
-        // The transaction must pass the gate of state versions in two cases. Its format is newer than the one that
-        // every node can apply, so the version may have to be raised. Or it is this node's first write, before which a
-        // new cluster must get its version.
-        var format = EntryCodec.FormatOf(transaction.Span);
-        var needsVersionCheck = format > options.FirstStateVersion || versions.ChecksEveryWrite;
-        if (needsVersionCheck)
+        // If this has to wait, the caller's ProposeWaiting may come before the proposal is queued, and miss it. So it
+        // is then not deferred.
+        var allowing = versions.AllowAsync(EntryCodec.FormatOf(transaction.Span), cancellation);
+        deferred &= allowing.IsCompleted;
+        if (await allowing is { } rejection)
         {
-            var allowing = versions.AllowAsync(format, cancellation);
-            // If this has to wait, the caller's ProposeWaiting may come before the proposal is queued, and miss it. So
-            // it is then not deferred.
-            deferred &= allowing.IsCompleted;
-            if (await allowing is { } rejection)
-            {
-                return CountOutcome(rejection);
-            }
+            return CountOutcome(rejection);
         }
 
         if (origin is not null && cancellation.IsCancellationRequested)

@@ -1,8 +1,10 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Membership;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Shared;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;
 
@@ -96,7 +98,7 @@ internal static class ClusterJoin
         return rejecting.Count == urls.Length ? rejected : new MembersReply.Retryable(rejected.Reason);
     }
 
-    /// <summary>Asks one node to add this one, unless its cluster has another name than <c>--cluster</c>.</summary>
+    /// <summary>Asks one node to add this one, unless its cluster is too old, or not that of <c>--cluster</c>.</summary>
     private static async Task<MembersReply> JoinAtAsync(
         MembersClient client,
         Uri url,
@@ -104,24 +106,24 @@ internal static class ClusterJoin
         CancellationToken stop
     )
     {
-        // Compare first, because a cluster keeps a member that it has added.
-        if (
-            options.Specified.Cluster
-            && CheckName(await client.ListAsync(url, stop)) is not MembersReply.Done and var failed
-        )
-        {
-            return failed;
-        }
+        // Check first, because a cluster keeps a member that it has added.
+        var listed = Check(await client.ListAsync(url, stop));
 
         // A load balancer may send this request to another cluster than the first.
-        return CheckName(await client.JoinAsync(url, options, stop));
+        return listed is MembersReply.Done ? Check(await client.JoinAsync(url, options, stop)) : listed;
 
-        MembersReply CheckName(MembersReply reply) =>
-            options.Specified.Cluster
-            && reply is MembersReply.Done { Members.Cluster: var name }
-            && name != options.Cluster
-                ? new MembersReply.Rejected($"the cluster is '{name}', not '{options.Cluster}'", ByNode: true)
-                : reply;
+        MembersReply Check(MembersReply reply) =>
+            reply switch
+            {
+                MembersReply.Done { Members.Cluster: var name }
+                    when options.Specified.Cluster && name != options.Cluster => new MembersReply.Rejected(
+                    $"the cluster is '{name}', not '{options.Cluster}'",
+                    ByNode: true
+                ),
+                MembersReply.Done { Members.StateVersion: < EntryFormats.Floor and var version } =>
+                    new MembersReply.Rejected(ExclusionMessages.ClusterTooOld(version), ByNode: true),
+                _ => reply,
+            };
     }
 
     /// <summary>
@@ -201,13 +203,7 @@ internal static class ClusterJoin
             ClusterId = members.Id!.Value,
             Members = [.. lasting.Select(member => member.ToMember().Member)],
         };
-        var identity = NodeIdentity.Of(optionsOfCluster) with
-        {
-            Epoch = members.Epoch,
-            // MadeWith is the state version of a founding node's release, which caps the version that a new cluster
-            // starts with. This node founds nothing, and its cluster may be older than its release, so it records none.
-            MadeWith = null,
-        };
+        var identity = NodeIdentity.Of(optionsOfCluster) with { Epoch = members.Epoch };
 
         // Write the identity last. It makes the folder this node's, so the members must be stored by then.
         NodeStorage.Join(folder.Pinned.Path, members.ToConfiguration());

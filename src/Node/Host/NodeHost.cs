@@ -121,8 +121,6 @@ internal sealed partial class NodeHost(
             await using var consensus = ConsensusNode.Open(
                 ConsensusOptionsOf(options) with
                 {
-                    // The newest state version of the release that made the folder. Old releases recorded none.
-                    BegunWith = folder.Identity.MadeWith ?? ClusterConfiguration.LastWithoutFolderVersion,
                     DiskSpace = () => space.Current,
                     DiskSpaceNow = space.PollNow,
                     Measures = diagnosis.Metrics.Consensus,
@@ -457,8 +455,6 @@ internal sealed partial class NodeHost(
             StrictRemoval = options.StrictRemoval,
             StrictAddresses = options.StrictAddresses,
             UniqueIds = options.UniqueIds,
-            StateVersion = options.StateVersion,
-            BeginsWithNewest = true,
             MaximumClockSkew = options.MaxClockSkew,
             SnapshotBytes = options.SnapshotLog,
             SnapshotInterval = options.SnapshotInterval,

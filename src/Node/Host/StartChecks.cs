@@ -6,6 +6,7 @@ using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Security;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;
 
@@ -166,10 +167,10 @@ internal static partial class StartChecks
 
     /// <summary>Checks that this release can apply the cluster's entries. After a downgrade it may not.</summary>
     private static StartFault? CheckStateVersion(ClusterConfiguration newest, NodeOptions options) =>
-        newest.StateVersion > options.StateVersion
+        newest.StateVersion > EntryCodec.Format
             ? new StartFault(
                 ExitCode.DataFolder,
-                ExclusionMessages.TooNew(options.Node, newest.StateVersion, options.StateVersion)
+                ExclusionMessages.TooNew(options.Node, newest.StateVersion, EntryCodec.Format)
             )
             : null;
 

@@ -44,7 +44,7 @@ internal sealed partial class EntryApplication
             "rows and the change log must get the same revision"
         );
         // A revision with a cleared range hides nothing else, so that a hidden row tells which change has removed it.
-        var mayHide = _entryFormat >= EntryFormats.OfLazyDrops && cleared is null && overlay.Cleared.IsEmpty;
+        var mayHide = _rules.DropsLazily && cleared is null && overlay.Cleared.IsEmpty;
         var hiddenLeases = mayHide ? HiddenLeases.Choose(overlay, _rows) : [];
         var written = 0;
         foreach (var range in overlay.Cleared)
@@ -92,8 +92,8 @@ internal sealed partial class EntryApplication
     )
     {
         // Mark the shared rows that the end of a lease has removed as expired, so that other sites can tell this from a
-        // client's delete. Version 1 of the rules for merging makes no such difference.
-        if (_shared is { Any: true, UsesRulesV2: true } && !isStamped)
+        // client's delete.
+        if (_shared is { Any: true, Rules.ReplicatesExpiry: true } && !isStamped)
         {
             // This comes first: once an unused lease is gone, a client's delete of its last row looks like an expiry.
             RowExpiry.ExpireAll(overlay, _shared);

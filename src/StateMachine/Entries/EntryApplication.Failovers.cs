@@ -12,7 +12,7 @@ internal sealed partial class EntryApplication
     private void AddFailoverState(Overlay overlay, Transaction transaction)
     {
         if (
-            _entryFormat < EntryFormats.OfHandovers
+            !_rules.RecordsHandovers
             || _shared.LocalSiteName is null
             || transaction.Then
                 is not [{ Table: SystemTables.Sites or SystemTables.Tokens or SystemTables.Issuers }, ..]

@@ -61,7 +61,7 @@ internal sealed partial class EntryApplication
         var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
 
         var isLazy =
-            _entryFormat >= EntryFormats.OfLazyDrops
+            _rules.DropsLazily
             && clearing.DropsTable
             && size.Rows > 0
             && overlay.StoredSizeOf(SystemTables.Leases).Rows > 0;
@@ -82,7 +82,7 @@ internal sealed partial class EntryApplication
             overlay,
             size.Rows > 0 ? new RangeDelete(table, range, size) { StaysListed = isLazy } : null
         );
-        if (_entryFormat >= EntryFormats.OfEmptiedIndexes && size.Rows > 0)
+        if (_rules.EmptiesIndexes && size.Rows > 0)
         {
             AbandonEntriesIfEmpty(table);
         }

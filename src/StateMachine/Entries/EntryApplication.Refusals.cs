@@ -27,10 +27,10 @@ internal sealed partial class EntryApplication
             ? new Outcome.Failed(position.Revision, FailureKind.UniqueViolation, Operation: -1, index.Name)
             : null;
 
-    // Older nodes store this text for every mismatch, and all replicas must store the same bytes.
+    // An entry that names no mismatches stores this text for all of them, and all replicas must store the same bytes.
     private Outcome InFormatOfEntry(Outcome outcome) =>
         outcome is Outcome.Failed { Kind: FailureKind.PathMismatch } failed
-        && (_entryFormat < EntryFormats.OfNamedMismatches || failed.Mismatch is null)
+        && (!_rules.NamesMismatches || failed.Mismatch is null)
             ? failed with
             {
                 Kind = FailureKind.NotAnObject,
@@ -42,11 +42,10 @@ internal sealed partial class EntryApplication
             }
             : outcome;
 
-    // Adds to the violation of a unique index the last operation that wrote the offending row. Outcomes are stored, so
-    // an entry that an older node may apply too gets none.
+    // Adds to the violation of a unique index the last operation that wrote the offending row.
     private Outcome.Failed NameViolation(Outcome.Failed failed, Overlay overlay, Transaction transaction, bool inElse)
     {
-        if (failed.Kind != FailureKind.UniqueViolation || _entryFormat < EntryFormats.OfNamedViolations)
+        if (failed.Kind != FailureKind.UniqueViolation || !_rules.NamesViolations)
         {
             return failed;
         }

@@ -18,7 +18,7 @@ internal sealed partial class EntryApplication
         {
             _storedOutcomes.Count(key, position.Time, marker);
         }
-        else if (_shared.Failovers.MayCover(key.Attempt, _entryFormat) && (first is null || !stored!.IsShared))
+        else if (_shared.Failovers.MayCover(key.Attempt, _rules) && (first is null || !stored!.IsShared))
         {
             // An attempt that has changed nothing here may have been followed by one that another site has applied.
             first = FindReceipt(key, position.Time) ?? first;
@@ -83,10 +83,9 @@ internal sealed partial class EntryApplication
             }
         }
 
-        var copies =
-            _entryFormat < EntryFormats.OfMarkedRetries
-                ? null
-                : new Overlay(_rows, position).Find(SystemTables.Sites, RecentCopies.Key);
+        var copies = !_rules.RecognizesMarkedRetries
+            ? null
+            : new Overlay(_rows, position).Find(SystemTables.Sites, RecentCopies.Key);
         return
             copies is not null
             && RecentCopies.FindSource(copies, written.Select(static keys => keys.Table), key, position.Time)
@@ -97,10 +96,10 @@ internal sealed partial class EntryApplication
 
     private void StoreOutcome(IdempotencyOptions key, long now, Outcome outcome)
     {
-        // A home may come back. Earlier state versions store that rejection, and their entries keep that effect.
+        // A home may come back. So that rejection is not stored.
         if (
             outcome is Outcome.Failed { Kind: var kind }
-            && (kind.IsTemporary() || (kind == FailureKind.NotHome && _shared.UsesReceipts))
+            && (kind.IsTemporary() || (kind == FailureKind.NotHome && _shared.Rules.UsesReceipts))
         )
         {
             return;
@@ -113,10 +112,10 @@ internal sealed partial class EntryApplication
         }
 
         // An outcome under the caller's own key serves as the receipt, which saves a record.
-        var isShared = _hasWrittenSharedRows && _shared.UsesReceipts;
+        var isShared = _hasWrittenSharedRows && _shared.Rules.UsesReceipts;
         var format =
             isShared && key.Attempt.Original is null ? StoredOutcome.SharedFormat
-            : _shared.UsesReceipts ? StoredOutcome.UnsharedFormat
+            : _shared.Rules.UsesReceipts ? StoredOutcome.UnsharedFormat
             : StoredOutcome.PlainFormat;
         _storedOutcomes.Store(key, now, outcome, format);
         if (isShared && key.Attempt.Original is not null)

@@ -1,3 +1,4 @@
+using RaftCluster.StateMachine.Earlier;
 using RaftCluster.StateMachine.Idempotency;
 
 namespace RaftCluster.StateMachine;
@@ -37,7 +38,7 @@ internal sealed partial class EntryApplication
     /// ran ahead.
     /// </summary>
     private long _leaderTime;
-    private byte _entryFormat;
+    private EntryRules _rules;
     private long _backupIndex;
 
     public EntryApplication(IRowChanges rows, IOutcomeRecords stored, IOutcomeRecords receipts, long revision)
@@ -79,7 +80,7 @@ internal sealed partial class EntryApplication
         var reader = EntryReader.InPlace(entry);
         position = position with { Time = Math.Max(before.Time, reader.Header.Time) };
         _leaderTime = reader.Header.Time;
-        _entryFormat = reader.Header.Format;
+        _rules = new EntryRules(reader.Header.Format);
 #if CHAOS
         if (Mutant.Is(Mutant.ApplyWithLocalClock))
         {
@@ -87,8 +88,7 @@ internal sealed partial class EntryApplication
         }
 
 #endif
-        // An entry of this format shows that all members can open the newer store format, so this store may use it.
-        if (reader.Header.Format >= EntryFormats.OfNewestStore)
+        if (_rules.UsesNewestStore)
         {
             _rows.UseNewestFormat();
         }
@@ -126,7 +126,7 @@ internal sealed partial class EntryApplication
 #endif
         // Record which revisions this term's leader has made (its timeline), under a random id from its first entry.
         // Positions that clients remember include that id, which reveals a cluster that has gone back in time.
-        if (reader.Header.Format >= EntryFormats.OfTimelines && position.Revision > before.Revision)
+        if (_rules.RecordsTimelines && position.Revision > before.Revision)
         {
             _rows.Timelines = new Timelines(_rows.Timelines, before.Revision).After(reader.Header.RequestId, term);
         }

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
+using RaftCluster.StateMachine.Earlier;
 
 namespace RaftCluster.StateMachine;
 
@@ -23,13 +24,14 @@ namespace RaftCluster.StateMachine;
 /// precondition = kind:u8, count:u8, revision:i64 × count
 /// </code>
 /// The numbers in parentheses are kinds (<see cref="CommandKind"/>). An entry's format is a separate number, which says
-/// how new a node must be to apply it. Format 1 has only commands, and <see cref="EntryFormats"/> lists what each later
-/// one adds. A transaction that needs more than format 2 states so itself, with the two bytes of "later" in front.
+/// how new a node must be to apply it. Format 1 has only commands, and docs/internals/formats lists what each later
+/// one adds. A transaction that needs more than <see cref="EntryFormats.Floor"/> states so itself, with the two bytes of
+/// "later" in front. So does one that stores a long key, because a leader recognizes it by them.
 /// </summary>
 public static class EntryCodec
 {
     /// <summary>The newest format this code writes. It reads every format up to this one.</summary>
-    public const byte Format = 10;
+    public const byte Format = 11;
 
     /// <summary>The length of an entry's header, in bytes.</summary>
     public const int HeaderLength = 1 + 16 + 8 + 2;
@@ -38,8 +40,11 @@ public static class EntryCodec
 
     internal const int LengthPrefix = 4;
 
-    /// <summary>The oldest entry format, which has only single commands.</summary>
-    private const byte PlainFormat = 1;
+    /// <summary>The format in the "later" prefix of a transaction that stores a long key.</summary>
+    internal const byte FormatOfLongKeys = 4;
+
+    /// <summary>The lowest format that a "later" prefix may name.</summary>
+    private const byte FirstLaterFormat = 3;
 
     /// <summary>The bytes of a "later" prefix: its kind, and the format that the transaction needs.</summary>
     private const int LengthOfLater = 2;
@@ -77,13 +82,13 @@ public static class EntryCodec
     /// The transaction exceeds a limit that the caller should have checked.
     /// </exception>
     public static byte[] EncodeTransaction(Transaction transaction) =>
-        EncodeTransactionWithFormat(EntryFormats.OfTransactions, transaction);
+        EncodeTransactionWithFormat(minFormat: 0, transaction);
 
     /// <summary>
-    /// Encodes a transaction that contains values which older nodes do not understand, even though they know its
-    /// operations.
+    /// Encodes a transaction that needs a state version above the floor. A leader rejects it until the upgrade is
+    /// finished.
     /// </summary>
-    /// <param name="minFormat">The oldest entry format whose readers understand those values.</param>
+    /// <param name="minFormat">The oldest entry format whose readers understand it.</param>
     /// <param name="transaction">The transaction, within its limits and <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
     /// <exception cref="ExpectationException">
@@ -92,16 +97,15 @@ public static class EntryCodec
     public static byte[] EncodeTransactionWithFormat(byte minFormat, Transaction transaction)
     {
         var writer = StartWithLengthPlaceholder();
-        minFormat = Math.Max(minFormat, TransactionCodec.FormatOf(transaction));
-        if (minFormat > EntryFormats.OfTransactions)
-        {
-            writer.U8((byte)CommandKind.Later);
-            writer.U8(minFormat);
-        }
-
+        WriteLater(writer, minFormat);
         writer.U8((byte)CommandKind.Transaction);
         TransactionCodec.Write(writer, transaction);
-        return WithLength(writer);
+        var encoded = WithLength(writer);
+        var storesLongKey =
+            minFormat < FormatOfLongKeys
+            && encoded.Length > FieldLimits.MaximumKeyLength
+            && KeyMemoryEstimate.BytesOfLongKeys(transaction) > 0;
+        return storesLongKey ? EncodeTransactionWithFormat(FormatOfLongKeys, transaction) : encoded;
     }
 
     /// <summary>Encodes a transaction that removes all rows of a range together.</summary>
@@ -113,8 +117,6 @@ public static class EntryCodec
     public static byte[] EncodeTransaction(Clearing clearing)
     {
         var writer = StartWithLengthPlaceholder();
-        writer.U8((byte)CommandKind.Later);
-        writer.U8(EntryFormats.OfClearings);
         writer.U8((byte)CommandKind.Clear);
         ClearingCodec.Write(writer, clearing);
         return WithLength(writer);
@@ -140,15 +142,9 @@ public static class EntryCodec
         var writer = StartWithLengthPlaceholder();
         var inner = encodedTransaction[LengthPrefix..];
         inner = KindOf(encodedTransaction) == CommandKind.Later ? inner[LengthOfLater..] : inner;
-        var format = FormatOf(encodedTransaction);
-        format = key is null || key.Attempt == default ? format : Math.Max(format, EntryFormats.OfReceipts);
-        if (format > EntryFormats.OfTransactions)
-        {
-            // The "later" prefix moves in front of the envelope, because FormatOf looks only at the first kind.
-            writer.U8((byte)CommandKind.Later);
-            writer.U8(format);
-        }
 
+        // The "later" prefix moves in front of the envelope, because FormatOf looks only at the first kind.
+        WriteLater(writer, FormatOf(encodedTransaction));
         Expect.That((CommandKind)inner[0] != CommandKind.Enveloped, "transaction envelopes must not be nested");
         writer.U8((byte)CommandKind.Enveloped);
         TransactionEnvelope.Write(writer, key, fences);
@@ -188,7 +184,7 @@ public static class EntryCodec
         return transaction;
     }
 
-    /// <summary>Builds a log entry from a header and encoded transactions.</summary>
+    /// <summary>Builds a log entry of the newest format from a header and encoded transactions.</summary>
     /// <param name="time">The leader's time in microseconds since 1970 (UTC); not negative.</param>
     /// <param name="transactions">
     /// What <see cref="EncodeTransaction(Command)"/> made, at most <see cref="MaximumTransactions"/>.
@@ -198,13 +194,9 @@ public static class EntryCodec
         RequestId id,
         long time,
         params ReadOnlySpan<ReadOnlyMemory<byte>> transactions
-    ) => ComposeEntryForVersion(stateVersion: 0, id, time, transactions);
+    ) => ComposeEntryForVersion(Format, id, time, transactions);
 
-    /// <summary>
-    /// Builds an entry for a cluster with a given state version. Below <see cref="EntryFormats.OfNewestStore"/>, the
-    /// entry gets the oldest format that has all its transactions. From there on, its format is at least the state
-    /// version, which tells each store that it may use the storage formats of that version.
-    /// </summary>
+    /// <summary>Builds an entry whose format is a state version, which chooses the rules that apply it.</summary>
     /// <inheritdoc cref="ComposeEntry"/>
     public static byte[] ComposeEntryForVersion(
         int stateVersion,
@@ -214,22 +206,20 @@ public static class EntryCodec
         ReadOnlySpan<AttemptTag> tags = default
     )
     {
-        tags = stateVersion >= EntryFormats.OfAttemptTags ? tags : default;
         Expect.That(time >= 0, "an entry's time must not be before 1970");
         Expect.That(transactions.Length <= MaximumTransactions, "the transactions must fit into one entry");
         var length = (long)HeaderLength + (tags.Length * AttemptTag.Length);
-        var format = stateVersion >= EntryFormats.OfNewestStore ? (byte)stateVersion : PlainFormat;
         foreach (var transaction in transactions)
         {
             Expect.That(HasValidLength(transaction.Span), "a transaction's length must match its length prefix");
-            format = Math.Max(format, FormatOf(transaction.Span));
+            Expect.That(FormatOf(transaction.Span) <= stateVersion, "the state version must allow a transaction");
             length += transaction.Length;
         }
 
         Expect.That(length <= Array.MaxLength, "an entry must fit into one array");
         var entry = GC.AllocateUninitializedArray<byte>((int)length);
         var writer = new SpanWriter(entry);
-        writer.U8(format);
+        writer.U8((byte)stateVersion);
         writer.U64BigEndian(id.High);
         writer.U64BigEndian(id.Low);
         writer.I64(time);
@@ -248,19 +238,12 @@ public static class EntryCodec
         return entry;
     }
 
-    /// <summary>
-    /// The oldest entry format that can carry the transaction. Any node that reads this format can apply it.
-    /// </summary>
+    /// <summary>The entry format that a transaction's "later" prefix demands; 0 if it has none.</summary>
     /// <param name="encodedTransaction">
     /// An encoded command or transaction, as from <see cref="EncodeTransaction(Command)"/>.
     /// </param>
     public static byte FormatOf(ReadOnlySpan<byte> encodedTransaction) =>
-        KindOf(encodedTransaction) switch
-        {
-            <= CommandKind.DeleteRange => PlainFormat,
-            CommandKind.Later => encodedTransaction[LengthPrefix + 1],
-            _ => EntryFormats.OfTransactions,
-        };
+        KindOf(encodedTransaction) == CommandKind.Later ? encodedTransaction[LengthPrefix + 1] : (byte)0;
 
     /// <summary>Reads the header of an entry.</summary>
     /// <param name="entry">An entry that is not empty.</param>
@@ -286,7 +269,7 @@ public static class EntryCodec
     {
         var kind = (CommandKind)reader.U8("command kind");
         reader.Require(
-            kind <= CommandKind.DeleteRange || format >= EntryFormats.OfTransactions,
+            kind <= CommandKind.DeleteRange || new EntryRules(format).HasTransactions,
             "command kind is unknown in this format"
         );
         if (kind != CommandKind.Later)
@@ -296,7 +279,7 @@ public static class EntryCodec
 
         var minFormat = reader.U8("oldest format");
         reader.Require(
-            minFormat > EntryFormats.OfTransactions && minFormat <= format,
+            minFormat >= FirstLaterFormat && minFormat <= format,
             "the command's minimum format is invalid, or newer than the entry's format"
         );
         return (CommandKind)reader.U8("command kind");
@@ -361,7 +344,6 @@ public static class EntryCodec
             tableLength is >= 1 and <= FieldLimits.MaximumTableLength,
             "a table's name must be within its limits"
         );
-        // Older formats have no long keys, so such a command gets a "later" prefix.
         var isLong = maxKeyLength > FieldLimits.MaximumKeyLength;
         // The two single bytes are the kind and the length of the table's name.
         var length = checked((isLong ? LengthOfLater : 0) + 1 + 1 + tableLength + tailLength);
@@ -371,7 +353,7 @@ public static class EntryCodec
         if (isLong)
         {
             writer.U8((byte)CommandKind.Later);
-            writer.U8(EntryFormats.OfLongKeys);
+            writer.U8(FormatOfLongKeys);
         }
 
         writer.U8((byte)kind);
@@ -423,6 +405,15 @@ public static class EntryCodec
         var transaction = writer.End();
         BinaryPrimitives.WriteUInt32LittleEndian(transaction, (uint)(transaction.Length - LengthPrefix));
         return transaction;
+    }
+
+    private static void WriteLater(ByteWriter writer, byte minFormat)
+    {
+        if (minFormat > 0)
+        {
+            writer.U8((byte)CommandKind.Later);
+            writer.U8(minFormat);
+        }
     }
 
     private static CommandKind KindOf(ReadOnlySpan<byte> transaction) => (CommandKind)transaction[LengthPrefix];

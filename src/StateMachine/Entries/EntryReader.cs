@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Earlier;
+
 namespace RaftCluster.StateMachine;
 
 public ref struct EntryReader
@@ -28,7 +30,7 @@ public ref struct EntryReader
     {
         if (_remaining == 0)
         {
-            var areTags = Header.Format >= EntryFormats.OfAttemptTags && _reader.Remaining % AttemptTag.Length == 0;
+            var areTags = new EntryRules(Header.Format).HasAttemptTags && _reader.Remaining % AttemptTag.Length == 0;
             _reader.Require(_reader.AtEnd || areTags, "bytes follow the last transaction");
             transaction = default;
             return false;
@@ -71,7 +73,7 @@ public ref struct EntryReader
         return kind switch
         {
             CommandKind.Transaction => new TransactionView(TransactionCodec.Read(ref reader), envelope),
-            CommandKind.Clear when format >= EntryFormats.OfClearings => new TransactionView(
+            CommandKind.Clear when new EntryRules(format).HasClearings => new TransactionView(
                 ClearingCodec.Read(ref reader),
                 envelope
             ),

@@ -23,10 +23,10 @@ public static class KeyMemoryEstimate
         long maxBytes = 0
     )
     {
-        // A long key needs its bytes, and an entry format that has such keys.
+        // A transaction that stores a long key has a prefix, which spares decoding all others.
         var mayHaveLongKeys =
             transaction.Length > FieldLimits.MaximumKeyLength
-            && EntryCodec.FormatOf(transaction.Span) >= EntryFormats.OfLongKeys;
+            && EntryCodec.FormatOf(transaction.Span) >= EntryCodec.FormatOfLongKeys;
         if (store is null && !mayHaveLongKeys)
         {
             return default;
@@ -88,7 +88,7 @@ public static class KeyMemoryEstimate
     /// The total length of the long keys that a transaction may write. <c>Touches</c> lists the keys of an operation,
     /// and a single key is in <c>Start</c>.
     /// </summary>
-    private static long BytesOfLongKeys(Transaction transaction) =>
+    internal static long BytesOfLongKeys(Transaction transaction) =>
         Growth
             .Flatten(transaction.Then.Concat(transaction.Else))
             .Where(static operation => operation.Grows)

@@ -23,8 +23,7 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 /// <remarks>
 /// The transaction that sets a note looks like a read: it gets one key of the empty table <c>$notes</c>. Nodes
-/// recognize it in <see cref="ApplyIfNote"/>, and to an older node that knows no notes it is harmless. The id offset is
-/// an exception: it affects later entries, so its transaction requires an entry format that older nodes don't get.
+/// recognize it in <see cref="ApplyIfNote"/>.
 /// </remarks>
 public static class Notes
 {
@@ -95,10 +94,7 @@ public static class Notes
     {
         byte[] key = [.. IdOffsetKeyPrefix, .. new byte[sizeof(long)]];
         BinaryPrimitives.WriteInt64LittleEndian(key.AsSpan(IdOffsetKeyPrefix.Length), offset);
-        return EntryCodec.EncodeTransactionWithFormat(
-            EntryFormats.OfIdOffset,
-            Transaction.Of(new Operation.Get(Table, key))
-        );
+        return EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get(Table, key)));
     }
 
     /// <summary>
@@ -106,20 +102,13 @@ public static class Notes
     /// No cluster creates revisions that fast, so they are above the ids of any history that was lost.
     /// </summary>
     public static byte[] EncodeRaiseIds() =>
-        EntryCodec.EncodeTransactionWithFormat(
-            EntryFormats.OfRaisedIds,
-            Transaction.Of(new Operation.Get(Table, RaiseIdsKey.ToArray()))
-        );
+        EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get(Table, RaiseIdsKey.ToArray())));
 
     public static byte[] EncodeOffsetKeys() =>
-        EntryCodec.EncodeTransactionWithFormat(
-            EntryFormats.OfOffsetKeys,
-            Transaction.Of(new Operation.Get(Table, OffsetKeys.ToArray()))
-        );
+        EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get(Table, OffsetKeys.ToArray())));
 
     public static byte[] Encode(LeaseCheckpoint checkpoint) =>
-        EntryCodec.EncodeTransactionWithFormat(
-            EntryFormats.OfLeaseCheckpoints,
+        EntryCodec.EncodeTransaction(
             Transaction.Of(new Operation.Get(Table, (byte[])[.. CheckpointKeyPrefix, .. checkpoint.Encode()]))
         );
 

@@ -22,20 +22,14 @@ public static class StoredOutcomeLookup
     ) => Find(rows, options) is { } stored ? (stored.RequestHash, stored.Outcome) : null;
 
     /// <summary>Whether proposing the request would replay a <see cref="Receipt"/>.</summary>
-    public static bool HasReceipt(
-        this IRowReader rows,
-        IdempotencyOptions options,
-        FailoverWindow failovers,
-        int stateVersion
-    ) =>
-        failovers.MayCover(options.Attempt, stateVersion)
-        && Receipt.Find(options, failovers, key => Find(rows, key)) is not null;
+    public static bool HasReceipt(this IRowReader rows, IdempotencyOptions options, FailoverWindow failovers) =>
+        failovers.MayCover(options.Attempt) && Receipt.Find(options, failovers, key => Find(rows, key)) is not null;
 
     /// <summary>
     /// The outcome that applying a <see cref="KeyProbe"/> would have: the replay of an earlier attempt, or a rejection
     /// if another request has used the key. Null if the key is new.
     /// </summary>
-    public static Outcome? FindReplay(this IRowReader rows, IdempotencyOptions options, int stateVersion)
+    public static Outcome? FindReplay(this IRowReader rows, IdempotencyOptions options)
     {
         var stored = Find(rows, options);
         var localAttempt = stored?.RequestHash == options.RequestHash ? stored : null;
@@ -44,7 +38,7 @@ public static class StoredOutcomeLookup
         // A local attempt that has written shared rows is final. Any other may have changed nothing, and been followed
         // by one that another site has applied. So that site's receipt comes first.
         var failovers = FailoverWindow.Read(rows);
-        if (localAttempt is not { IsShared: true } && failovers.MayCover(options.Attempt, stateVersion))
+        if (localAttempt is not { IsShared: true } && failovers.MayCover(options.Attempt))
         {
             original = Receipt.Find(options, failovers, key => Find(rows, key)) ?? original;
         }

@@ -35,8 +35,6 @@ public abstract partial record Operation
 
         internal override string Label => "acquire-lock";
 
-        internal override byte Format => EntryFormats.OfTransactions;
-
         internal override bool Grows => true;
 
         /// <summary>

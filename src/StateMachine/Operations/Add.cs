@@ -75,16 +75,6 @@ public abstract partial record Operation
 
         internal override string Label => "add";
 
-        /// <summary>The oldest entry format that can encode it. A long key or hidden values need a later one.</summary>
-        internal override byte Format =>
-            this switch
-            {
-                { NewRow.IsEmpty: false } or { Hides: HiddenValues.Null } => EntryFormats.OfShownValues,
-                { TtlMs: > 0 } => EntryFormats.OfExpiringCounters,
-                { Hides: not HiddenValues.None } => EntryFormats.OfHiddenSummands,
-                _ => FormatOf(Key),
-            };
-
         /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 

@@ -27,9 +27,6 @@ public abstract partial record Operation
 
         internal override string Label => "append";
 
-        /// <summary>The oldest format of log entries that has this operation.</summary>
-        internal override byte Format => 4;
-
         /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 

@@ -22,9 +22,6 @@ public abstract partial record Operation
 
         internal override string Label => "choose";
 
-        internal override byte Format =>
-            Then.Concat(Else).Select(static operation => operation.Format).Append(EntryFormats.OfChoices).Max();
-
         internal override bool Grows => Then.Concat(Else).Any(operation => operation.Grows);
 
         public override TouchedKeys[] Touches() =>

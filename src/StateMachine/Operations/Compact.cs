@@ -32,8 +32,6 @@ public abstract partial record Operation
 
         internal override string Label => "compact";
 
-        internal override byte Format => Raises ? EntryFormats.OfRaisedRevisions : EntryFormats.OfTransactions;
-
         // It frees space, so it is accepted on a full disk too.
         internal override bool Grows => false;
 

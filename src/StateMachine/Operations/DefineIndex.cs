@@ -22,8 +22,6 @@ public abstract partial record Operation
 
         internal override string Label => Columns.IsEmpty ? "drop-index" : "define-index";
 
-        internal override byte Format => EntryFormats.OfIndexes;
-
         internal override bool Grows => !Columns.IsEmpty;
 
         /// <summary>No keys are checked, because only administrators may request this, and no row changes.</summary>

@@ -12,9 +12,6 @@ public abstract partial record Operation
 
         internal override string Label => "delete";
 
-        // The oldest entry format that can encode this. A long key needs a newer one.
-        internal override byte Format => FormatOf(Key);
-
         // A delete creates no row, so it is accepted on a full disk.
         internal override bool Grows => false;
 

@@ -35,11 +35,6 @@ public abstract partial record Operation
 
         internal override string Label => "delete-range";
 
-        internal override byte Format =>
-            !LargeParts.IsEmpty ? EntryFormats.OfLargeParts
-            : EarlierRows > 0 ? EntryFormats.OfFinishedRanges
-            : Math.Max(FormatOf(Start), FormatOf(End));
-
         // It only removes rows, so it is accepted on a full disk too.
         internal override bool Grows => false;
 

@@ -27,8 +27,6 @@ public abstract partial record Operation
 
         internal override string Label => "end-leases";
 
-        internal override byte Format => Created.Length > 0 ? EntryFormats.OfChosenLeases : EntryFormats.OfTransactions;
-
         internal override bool Grows => false;
 
         /// <summary>

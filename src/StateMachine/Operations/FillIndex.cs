@@ -23,8 +23,6 @@ public abstract partial record Operation
 
         internal override string Label => "fill-index";
 
-        internal override byte Format => EntryFormats.OfSortedBuilds;
-
         internal override bool Grows => true;
 
         /// <summary>No keys are checked, because no row changes.</summary>

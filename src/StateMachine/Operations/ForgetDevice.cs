@@ -15,8 +15,6 @@ public abstract partial record Operation
 
         internal override string Label => "forget-device";
 
-        internal override byte Format => EntryFormats.OfDeviceQuotas;
-
         internal override bool Grows => false;
 
         /// <summary>

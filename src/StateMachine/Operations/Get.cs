@@ -12,9 +12,6 @@ public abstract partial record Operation
 
         internal override string Label => "get";
 
-        /// <summary>The oldest entry format that can encode it. A long key needs a later one.</summary>
-        internal override byte Format => FormatOf(Key);
-
         /// <summary>It writes nothing, so it is allowed on a full disk.</summary>
         internal override bool Grows => false;
 

@@ -34,15 +34,13 @@ public abstract partial record Operation
         /// </summary>
         public bool IsLarge { get; init; }
 
-        /// <summary>Whether it uses a field that older nodes do not know.</summary>
+        /// <summary>Whether it uses a field that only the extended encoding has.</summary>
         private bool IsExtended => On.Length > 0 || Id > 0 || IsLarge;
 
         internal override OperationKind Kind =>
             IsExtended ? OperationKind.GrantExtendedLease : OperationKind.GrantLease;
 
         internal override string Label => "grant-lease";
-
-        internal override byte Format => IsExtended ? EntryFormats.OfChosenLeases : EntryFormats.OfTransactions;
 
         internal override bool Grows => true;
 

@@ -30,8 +30,6 @@ public abstract partial record Operation
 
         internal override string Label => "import";
 
-        internal override byte Format => EntryFormats.OfImports;
-
         // A delete needs no disk space, so it is accepted on a full disk too.
         internal override bool Grows => Version > 0;
 

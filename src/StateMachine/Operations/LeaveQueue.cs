@@ -16,8 +16,6 @@ public abstract partial record Operation
 
         internal override string Label => "leave-queue";
 
-        internal override byte Format => EntryFormats.OfTransactions;
-
         // It needs no disk space, so it is accepted on a full disk too.
         internal override bool Grows => false;
 

@@ -24,8 +24,6 @@ public abstract partial record Operation
 
         internal override string Label => "merge-changes";
 
-        internal override byte Format => EntryFormats.OfSharedTables;
-
         // Housekeeping only forgets tombstones, so it is accepted on a full disk too.
         internal override bool Grows => Sender != 0;
 

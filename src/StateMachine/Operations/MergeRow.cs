@@ -15,8 +15,6 @@ public abstract partial record Operation
 
         internal override string Label => "merge-row";
 
-        internal override byte Format => EntryFormats.OfSharedTables;
-
         internal override bool Grows => true;
 
         public override TouchedKeys[] Touches() =>

@@ -15,14 +15,8 @@ public abstract partial record Operation(string Table)
     /// <summary>Its name in a dump of the log.</summary>
     internal abstract string Label { get; }
 
-    /// <summary>The oldest entry format that can encode it.</summary>
-    internal abstract byte Format { get; }
-
     /// <summary>Whether it may create or rewrite rows. Such operations are rejected when the disk is full.</summary>
     internal abstract bool Grows { get; }
-
-    /// <summary>The oldest entry format that can encode it.</summary>
-    public byte OldestFormat() => Format;
 
     /// <summary>
     /// The keys that it reads or writes. Token scopes and lock guards are checked against these. Operations on leases,
@@ -59,10 +53,6 @@ public abstract partial record Operation(string Table)
 
     /// <summary>Writes the members that follow <c>op</c> in the JSON description.</summary>
     private protected abstract void WriteDetails(Utf8JsonWriter json);
-
-    /// <summary>The oldest entry format that can encode an operation on this key.</summary>
-    private static byte FormatOf(ReadOnlyMemory<byte> key) =>
-        key.Length > FieldLimits.MaximumKeyLength ? EntryFormats.OfLongKeys : EntryFormats.OfTransactions;
 
     private string FormatRow(ReadOnlyMemory<byte> key) => $"{BytesText.Format(Table)} {BytesText.Format(key.Span)}";
 

@@ -58,19 +58,6 @@ public abstract partial record Operation
 
         internal override string Label => "patch";
 
-        /// <summary>
-        /// The oldest format of log entries that can encode this patch. A very long key needs a later one too.
-        /// </summary>
-        internal override byte Format =>
-            this switch
-            {
-                { HasPaths: true } => EntryFormats.OfPathPatches,
-                { Hides.IsEmpty: false } => EntryFormats.OfShownValues,
-                { MaxItems: > 0 } => EntryFormats.OfBoundedPatches,
-                { Missing.IsEmpty: false } => EntryFormats.OfPatchedDefaults,
-                _ => FormatOf(Key),
-            };
-
         /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 

@@ -29,9 +29,6 @@ public abstract partial record Operation
 
         internal override string Label => "put";
 
-        /// <summary>The oldest entry format that can encode it. A long key needs a later one.</summary>
-        internal override byte Format => FormatOf(Key);
-
         /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 

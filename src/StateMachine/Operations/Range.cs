@@ -42,9 +42,6 @@ public abstract partial record Operation
 
         internal override string Label => "range";
 
-        internal override byte Format =>
-            Limit > MaximumLimit ? EntryFormats.OfUnlimitedRanges : Math.Max(FormatOf(Start), FormatOf(End));
-
         internal override bool Grows => false;
 
         public override TouchedKeys[] Touches() => [TouchedKeys.Rows(Table, new KeyRange(Start, End), writes: false)];

@@ -25,8 +25,6 @@ public abstract partial record Operation
 
         internal override string Label => "release-lock";
 
-        internal override byte Format => EntryFormats.OfTransactions;
-
         internal override bool Grows => false;
 
         /// <summary>

@@ -14,11 +14,6 @@ public abstract partial record Operation
 
         internal override string Label => "renew-expiry";
 
-        /// <summary>
-        /// The oldest entry format that can encode it: the one that introduced the expiry of shared rows.
-        /// </summary>
-        internal override byte Format => EntryFormats.OfSharedExpiry;
-
         /// <summary>False, so that a keep-alive is accepted even when the disk is full.</summary>
         internal override bool Grows => false;
 

@@ -27,8 +27,6 @@ public abstract partial record Operation
 
         internal override string Label => "rewrite";
 
-        internal override byte Format => TtlMs > 0 ? EntryFormats.OfTouchedRows : EntryFormats.OfChoices;
-
         internal override bool Grows => true;
 
         public override TouchedKeys[] Touches() => [TouchedKeys.Row(Table, Key, writes: true)];

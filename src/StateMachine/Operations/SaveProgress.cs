@@ -31,9 +31,6 @@ public abstract partial record Operation
 
         internal override string Label => "save-progress";
 
-        internal override byte Format =>
-            Part == ProgressPart.Delta ? EntryFormats.OfProgressDeltas : EntryFormats.OfSubscriptions;
-
         /// <summary>Its record is outside the rows, so a full disk does not reject it like a put.</summary>
         internal override bool Grows => false;
 

@@ -40,8 +40,6 @@ public abstract partial record Operation
 
         internal override string Label => IsBuild ? "build-index" : "sweep-index";
 
-        internal override byte Format => EntryFormats.OfIndexes;
-
         internal override bool Grows => IsBuild;
 
         /// <summary>No keys are checked, because no row changes.</summary>

@@ -25,8 +25,6 @@ public abstract partial record Operation
 
         internal override string Label => "trim-lease";
 
-        internal override byte Format => EntryFormats.OfTrimmedLeases;
-
         internal override bool Grows => false;
 
         /// <summary>

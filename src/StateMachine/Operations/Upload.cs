@@ -45,8 +45,6 @@ public abstract partial record Operation
 
         internal override string Label => "upload";
 
-        internal override byte Format => Sender?.Limit is null ? EntryFormats.OfUploads : EntryFormats.OfDeviceQuotas;
-
         internal override bool Grows => true;
 
         public override TouchedKeys[] Touches() =>

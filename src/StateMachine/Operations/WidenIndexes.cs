@@ -16,8 +16,6 @@ public abstract partial record Operation
 
         internal override string Label => "widen-indexes";
 
-        internal override byte Format => EntryFormats.OfEnsuredTables;
-
         internal override bool Grows => false;
 
         /// <summary>No keys are checked, because no row changes.</summary>

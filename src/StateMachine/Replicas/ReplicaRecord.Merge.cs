@@ -74,8 +74,8 @@ public static partial class ReplicaRecord
     }
 
     /// <summary>
-    /// A special case for rows that are merged column by column, and stored in the older form of version 0.2.0 (without
-    /// branches): one that has seen all writes of the other wins as it is.
+    /// A special case for rows that are merged column by column, and stored without
+    /// branches: one that has seen all writes of the other wins as it is.
     /// </summary>
     /// <remarks>
     /// In that form a deleted row keeps its columns, until the cleanup of tombstones empties them

@@ -32,8 +32,8 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
     private const byte HasChangedExpiry = 2;
 
     /// <summary>
-    /// The first byte of a content without a head, which is plain JSON. Version 0.2.0 stored that for a merged row
-    /// whose update outlived a later delete.
+    /// The first byte of a content without a head, which is plain JSON. A merged row without branches has that if
+    /// its update outlived a later delete.
     /// </summary>
     private const byte Headless = (byte)'{';
 

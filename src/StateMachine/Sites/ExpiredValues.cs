@@ -39,7 +39,7 @@ public static class ExpiredValues
     /// <param name="before">The record that it replaces, with the row's value.</param>
     internal static SharedRecord Keep(SharedTables shared, SharedRecord after, SharedRecord before)
     {
-        if (!shared.ErasesLate || after.Expiries.IsEmpty)
+        if (!shared.Rules.ErasesLate || after.Expiries.IsEmpty)
         {
             return after;
         }

@@ -136,20 +136,6 @@ public sealed class Expiries
             ? merged.Writes.Aggregate(this, (result, stamp) => result.With(stamp, expiry))
             : With(row.Newest!.Stamp, expiry);
 
-    /// <summary>A copy without clients' leases, for sites of an older release, which take them for deadlines.</summary>
-    public Expiries WithoutClientLeases()
-    {
-        if (IsEmpty)
-        {
-            return this;
-        }
-
-        var onClientLeases = _byStamp
-            .Where(static entry => entry.Value.IsOnClientLease)
-            .Select(static entry => entry.Key);
-        return new Expiries(_byStamp.RemoveRange(onClientLeases));
-    }
-
     /// <summary>Returns a copy in which each version has the latest deadline of its lease.</summary>
     public Expiries AlignedByLease() =>
         _byStamp.Aggregate(this, (result, entry) => result.With(entry.Key, LatestOnSameLease(entry.Value)));

@@ -90,11 +90,10 @@ public static partial class ExpiryLeases
     }
 
     /// <summary>
-    /// The expiry of the rows on a lease that a client of this site has created. While the site merges rows like an
-    /// older release (<c>UsesRulesV3</c> is false), such leases are not replicated, and this returns never.
+    /// The expiry of the rows on a lease that a client of this site has created.
     /// </summary>
     internal static Expiry OfLocalClientLease(Overlay rows, SharedTables shared, long id) =>
-        shared.UsesRulesV3 && Find(rows, id) is { } lease
+        shared.Rules.ReplicatesClientLeases && Find(rows, id) is { } lease
             ? OfClientLease(shared.LocalSiteName!, id, lease)
             : Expiry.Never;
 
@@ -146,8 +145,7 @@ public static partial class ExpiryLeases
     /// </summary>
     public static IEnumerable<(long Id, long Created, long Deadline)> WithReplicatedDeadline(IRowReader view)
     {
-        // A site that still merges rows like the oldest release replicates no deadlines.
-        if (!SharedRows.UsesRulesV2(view))
+        if (!SharedRows.RulesOf(view).ReplicatesExpiry)
         {
             yield break;
         }

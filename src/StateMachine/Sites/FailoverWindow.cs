@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Earlier;
+
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
@@ -36,8 +38,10 @@ public sealed class FailoverWindow
         new(FailoverRow.Of(rows.Get(SystemTables.Sites, SharedRows.FailoversKey, rows.Position.Revision)));
 
     /// <summary>Whether a request's receipt is looked up. Older entries do that only after a failover.</summary>
-    public bool MayCover(SiteAttempt attempt, int entryFormat) =>
-        _until > 0 || (attempt.FirstTriedAt != 0 && entryFormat >= EntryFormats.OfMarkedRetries);
+    public bool MayCover(SiteAttempt attempt) => _until > 0 || attempt.FirstTriedAt != 0;
+
+    internal bool MayCover(SiteAttempt attempt, EntryRules rules) =>
+        MayCover(rules.RecognizesMarkedRetries ? attempt : default);
 
     /// <summary>
     /// Whether a request is a retry if another site has applied the same one at that time. Otherwise the sites' keys

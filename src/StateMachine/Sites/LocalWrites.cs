@@ -7,8 +7,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// Validates and stamps the writes of this cluster's clients to shared tables. <c>EntryApplication</c> calls
 /// <c>Reject</c> after a transaction's operations, and <c>StampAll</c> when it commits. Each written row gets a record
 /// in <c>$versions</c> with its stamp and version vector, which is what the other sites replicate. A stamp is a write's
-/// time and its origin (this site's writer id). The checks of <c>UsesRulesV2</c> and <c>UsesRulesV3</c> let log entries
-/// of older releases keep their effect. Read them as true to see the newest behaviour.
+/// time and its origin (this site's writer id).
 /// <para>
 /// Example: site A has a version of a row from B with the time 105, and its own clock shows 100. A write at A gets the
 /// time 106, and a version vector that covers B's write. So it replaces that version at both sites.
@@ -196,15 +195,14 @@ internal static class LocalWrites
         RowVersions after
     )
     {
-        // Before version 2 of the merge rules, records have no expiry.
-        var expiry = shared.UsesRulesV2
+        var expiry = shared.Rules.ReplicatesExpiry
             ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
             : Expiry.Never;
         var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(after), expiry);
 
         // If the new version has an expiry, its record continues to list the earlier writes that have expired here.
         // Another site may have kept one of them alive, and only a listed write can be revived by its later deadline.
-        var keepsExpiredWrites = shared.UsesRulesV3 && before.Newest is not null && !expiry.IsNever;
+        var keepsExpiredWrites = shared.Rules.RevivesExpiredWrites && before.Newest is not null && !expiry.IsNever;
         if (!keepsExpiredWrites || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
         {
             return new SharedRecord(row.Id.Key, after) { Expiries = expiries };

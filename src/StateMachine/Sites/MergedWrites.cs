@@ -15,9 +15,6 @@ namespace RaftCluster.StateMachine.Sites;
 /// </remarks>
 internal static class MergedWrites
 {
-    /// <summary>The first format of replication responses (pages) in which a site can read branches.</summary>
-    private const int PagesWithBranches = 2;
-
     /// <summary>Returns a row's record after a local put or delete.</summary>
     /// <param name="rows">The transaction's rows, in which the other sites' page formats are looked up.</param>
     /// <param name="value">The new value; null to delete the row.</param>
@@ -43,16 +40,14 @@ internal static class MergedWrites
                     MergedRow.None.Columns
                 )
                 : SharedRows.ToMergedRow(before, table.Columns!);
-        var needsOlderForm = !shared.UsesRulesV2 && !row.IsBranched;
+        var needsOlderForm = !shared.Rules.WritesBranches && !row.IsBranched;
         if (needsOlderForm)
         {
-            // The site still merges like release 0.2.0 (version 1 of the merge rules). Such log entries must keep their
-            // exact effect, which MergedRow.Write has.
             return RowVersions.Of(row.Write(stamp, value, head: default, table.Columns));
         }
 
         // A row that has branches keeps them. Otherwise every other site of the table must be able to read them.
-        var mayBranch = row.IsBranched || table.DoOthersAccept(rows, shared, PagesWithBranches);
+        var mayBranch = row.IsBranched || table.DoOthersAccept(rows, shared, static site => site.ReadsBranches);
         if (value is not { } json)
         {
             // With seen: null, the delete removes all current writes of the row.
@@ -61,7 +56,7 @@ internal static class MergedWrites
 
         var edit = new MergedEdit(row, stamp, table.Forms)
         {
-            RestartsParts = shared.ErasesLate,
+            RestartsParts = shared.Rules.ErasesLate,
             KeepsOverLongNumbers = table.KeepsOverLongNumbers,
             AssignsOverLongNumbers = table.KeepsOverLongNumbers,
         };

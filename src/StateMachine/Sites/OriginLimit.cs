@@ -17,7 +17,7 @@ internal static class OriginLimit
     /// </summary>
     public const int MaxOrigins = 4000;
 
-    /// <summary>The limit of older releases. Log entries from then must keep their effect when replayed.</summary>
+    /// <summary>The limit of a site that does not fold origins.</summary>
     public const int MaxOriginsWithoutFolds = 400;
 
     /// <summary>Why this site may not write a row under its present origin; null if it may.</summary>
@@ -30,7 +30,7 @@ internal static class OriginLimit
 
         var record = rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(table.Name, key));
         var seen = record is null ? table.SeenByNewRow(rows, shared) : SharedRecord.Read(record.Value).Versions.Seen;
-        var limit = shared.UsesRulesV4 ? MaxOrigins : MaxOriginsWithoutFolds;
+        var limit = shared.Rules.FoldsOrigins ? MaxOrigins : MaxOriginsWithoutFolds;
         if (seen.HasOrigin(shared.OriginIn(table)) || seen.Origins.Length < limit)
         {
             return null;

@@ -12,13 +12,9 @@ namespace RaftCluster.StateMachine.Sites;
 // For example, a row with a TTL of five minutes is kept alive at 10:04. Step 1 moves its lease's end to 10:09. Step 2
 // writes 10:09 into the record's Expiries, which map the stamp of each version to its deadline and lease.
 //
-// A put with a TTL creates an Implicit lease. UsesRulesV3 is false only for log entries of older releases, which must
-// keep their effect.
+// A put with a TTL creates an Implicit lease.
 internal static partial class RowExpiry
 {
-    /// <summary>The page format of state version 8, from which a keep-alive no longer counts as an update.</summary>
-    private const int PagesWithPlainRenewals = 5;
-
     /// <summary>Extends the shared rows on a lease that a put has created to a full TTL from now.</summary>
     /// <returns>Whether there is such a lease.</returns>
     public static bool Renew(Overlay rows, SharedTables shared, long id)
@@ -86,7 +82,7 @@ internal static partial class RowExpiry
     {
         // The other sites notice a keep-alive only by a later deadline, but the log's time stands still while it is
         // ahead of the clock. So the deadline moves by at least a microsecond.
-        var earliest = shared.UsesRulesV3 ? current.Deadline + 1 : current.Deadline;
+        var earliest = shared.Rules.RevivesExpiredWrites ? current.Deadline + 1 : current.Deadline;
         var fullTtlFromNow = rows.Time + (Expiry.MicrosPerMs * current.TtlMs);
         return Math.Min(Math.Max(earliest, fullTtlFromNow), Expiry.MaxDeadline);
     }
@@ -95,7 +91,7 @@ internal static partial class RowExpiry
     /// Keeps a row that is merged by columns alive by writing it again with the same value. For example, site B expires
     /// the row at 10:05, before it hears of A's keep-alive at 10:04. B's expiry is a delete, which removes all writes
     /// that B has seen. A's new write is not among them, so the row survives. A later deadline alone would not save a
-    /// row that is stored in the form of an older release, or merged by one.
+    /// row that is stored without branches, or merged by a site that has none.
     /// </summary>
     private static void RewriteMergedRow(
         Overlay rows,
@@ -112,15 +108,15 @@ internal static partial class RowExpiry
         // A write would beat a concurrent delete. A branch needs none, because its later deadline revives it.
         if (
             before.Versions.Merged is { IsBranched: true }
-            && shared.PageFormat >= PagesWithPlainRenewals
-            && table.DoOthersAccept(rows, shared, PagesWithPlainRenewals)
+            && shared.Rules.RenewsWithoutWrite
+            && table.DoOthersAccept(rows, shared, static site => site.RenewsWithoutWrite)
         )
         {
             return;
         }
 
         // A row from before the sharing gets its branches now, under the stamps that it has.
-        if (shared.ErasesLate && table.DoOthersAccept(rows, shared, SharedTables.PagesWithLateErasure))
+        if (shared.Rules.ErasesLate && table.DoOthersAccept(rows, shared, static site => site.ErasesLate))
         {
             var row = SharedRows.ToMergedRow(before.Versions, table.Columns!);
             var branched = RowVersions.Of(MergedRow.Of(row.Seen, row.Last, row.Branches, row.Sums));
@@ -138,7 +134,7 @@ internal static partial class RowExpiry
         var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(versions), expiry);
 
         // The record keeps listing the row's expired writes, because another site may have kept one of them alive.
-        expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterWrite(expiries, versions, before) : expiries;
+        expiries = shared.Rules.RevivesExpiredWrites ? ExpiredWrites.AfterWrite(expiries, versions, before) : expiries;
         var rewritten = new SharedRecord(key, versions) { Expiries = expiries, BeforeExpiry = before.BeforeExpiry };
         SharedRows.Store(rows, recordKey, rewritten, before.Versions);
     }
@@ -205,7 +201,7 @@ internal static partial class RowExpiry
         // The record also lists writes that have expired here. They keep their old deadline, because another site's
         // keep-alive revives them only if its deadline is later than that.
         var record = SharedRecord.Read(stored.Value);
-        var expiredWrites = shared.UsesRulesV3 ? ExpiredWrites.ListedIn(record) : null;
+        var expiredWrites = shared.Rules.RevivesExpiredWrites ? ExpiredWrites.ListedIn(record) : null;
         var renewed = current.RenewedTo(expiry, except: expiredWrites);
         if (renewed.IsSame(current))
         {

@@ -23,8 +23,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// <para>
 /// A row's record in <c>$versions</c> has its <c>Versions</c>, newest first, with their version vector <c>Seen</c>, and
 /// its <c>Expiries</c>, which say when each version ends. A version is identified by its stamp: the time and the origin
-/// (writer id) of its write. <c>UsesRulesV3</c> is false only for log entries of older releases, which must keep their
-/// effect.
+/// (writer id) of its write.
 /// </para>
 /// </remarks>
 internal static partial class RowExpiry
@@ -91,7 +90,7 @@ internal static partial class RowExpiry
     {
         var record = SharedRows.Of(row.Id.Key, record: null, rows.ValueBefore(row), table.BaseOrigin);
         var id = row.Before.Lease;
-        if (!shared.ErasesLate || rows.FindStored(SystemTables.Leases, LeaseRecord.KeyOf(id)) is not { } lease)
+        if (!shared.Rules.ErasesLate || rows.FindStored(SystemTables.Leases, LeaseRecord.KeyOf(id)) is not { } lease)
         {
             return record;
         }
@@ -111,7 +110,7 @@ internal static partial class RowExpiry
     {
         // A stored record omits the row's value. Only a write with a deadline can return, and is worth that read.
         var needsValue =
-            shared.ErasesLate && before.Versions.Merged is null && before.Expiries.StampsWithDeadline().Any();
+            shared.Rules.ErasesLate && before.Versions.Merged is null && before.Expiries.StampsWithDeadline().Any();
         var value = needsValue ? rows.FindStored(table.Name, before.Key.Span)?.Value : null;
         return ExpiredValues.Keep(shared, after, before.WithValue(value));
     }
@@ -138,9 +137,9 @@ internal static partial class RowExpiry
     {
         var ofRemaining = expiries.RetainOnly(remaining);
 
-        // The expiry of a merged row gives it branches. Older releases list its writes only if it had them before.
-        var form = shared.ErasesLate ? remaining : before.Versions;
-        return shared.UsesRulesV3 ? ExpiredWrites.AfterExpiry(ofRemaining, before, form) : ofRemaining;
+        // The expiry of a merged row gives it branches. Without late erasure, only those from before are listed.
+        var form = shared.Rules.ErasesLate ? remaining : before.Versions;
+        return shared.Rules.RevivesExpiredWrites ? ExpiredWrites.AfterExpiry(ofRemaining, before, form) : ofRemaining;
     }
 
     /// <summary>The versions, newest first, that are left after the newest one has expired.</summary>

@@ -14,8 +14,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// to, here a1. <c>DropReplaced</c> removes it when a write replaces it that had seen none of its winners.
 /// <para>
 /// <c>Seen</c> is a row's version vector: for each origin (writer id), the time (<c>Number</c>) of its last write. A
-/// lost version is read as a record with only that version, its <c>Newest</c>. <c>UsesRulesV2</c> to <c>UsesRulesV4</c>
-/// are false only for log entries of older releases, which must keep their effect.
+/// lost version is read as a record with only that version, its <c>Newest</c>.
 /// </para>
 /// </remarks>
 internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
@@ -25,8 +24,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <param name="copiedFrom">If it came in a full copy of the table, the sending site's id; otherwise 0.</param>
     public void Store(RowVersion lost, VersionVector? winners = null, ulong copiedFrom = 0)
     {
-        // Version 1 of the merge rules stores neither, and its log entries must keep their effect.
-        if (!shared.UsesRulesV2)
+        if (!shared.Rules.TracksWinners)
         {
             winners = null;
             copiedFrom = 0;
@@ -103,10 +101,12 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
 
     private bool IsStored(Stamp lost) => rows.GetMetadata(SystemTables.Conflicts, KeyOf(lost)).Exists;
 
-    // Whether a site wrote a version. From version 2 of the merge rules on, a site's stamps have different origins in
+    // Whether a site wrote a version. A site's stamps have different origins in
     // different tables, so only the half that identifies its name is compared.
     private bool IsWrittenBy(RowVersion version, ulong site) =>
-        shared.UsesRulesV2 ? SiteNames.AreOfOneSite(version.Stamp.Origin, site) : version.Stamp.Origin == site;
+        shared.Rules.HasOriginPerSharing
+            ? SiteNames.AreOfOneSite(version.Stamp.Origin, site)
+            : version.Stamp.Origin == site;
 
     /// <summary>
     /// Drops the lost versions that the writer of <paramref name="remote"/> replaced before it knew that they lost.
@@ -143,7 +143,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
 
         // A site's old origins are removed (folded) from vectors, unless the table merges by columns. A winner's entry
         // may then be gone, so MayHaveSeen also accepts any later write of the winner's site.
-        var mayBeFolded = shared.UsesRulesV4 && !table.MergesByColumns;
+        var mayBeFolded = shared.Rules.FoldsOrigins && !table.MergesByColumns;
         var stamps = winners.Select(static winner => Stamp.At(winner.Number, winner.Origin));
         return !stamps.Any(winner =>
             mayBeFolded ? EndedOrigins.MayHaveSeen(writerSeen, winner) : writerSeen.Has(winner)
@@ -169,9 +169,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
             return !ColumnConflicts.HasValueFrom(merged, write);
         }
 
-        // Only from version 3 of the merge rules on does a record list the writes that have expired.
         var isGone = row.Versions.Versions.All(version => version.Stamp != write);
-        return isGone && !(shared.UsesRulesV3 && ExpiredWrites.ListedIn(row).Contains(write));
+        return isGone && !(shared.Rules.RevivesExpiredWrites && ExpiredWrites.ListedIn(row).Contains(write));
     }
 
     private byte[] KeyOf(Stamp stamp) => SharedRows.LostVersionKeyOf(table.Name, key.Span, stamp);

@@ -10,8 +10,7 @@ namespace RaftCluster.StateMachine.Sites;
 // Example: sites A and B concurrently set the same column of a row, and A's write is the later one. The merged row has
 // A's value. B's complete row, as it was before the merge, is stored as a lost version under the stamp of B's write.
 //
-// A stamp is a write's time and origin (writer id), and Seen is a row's version vector. UsesRulesV2 and UsesRulesV3 are
-// false only under older merge rules, whose log entries must keep their exact effect.
+// A stamp is a write's time and origin (writer id), and Seen is a row's version vector.
 internal readonly partial struct RowMerge
 {
     /// <summary>Merges a row column by column, and stores the concurrent writes that lose.</summary>
@@ -24,8 +23,8 @@ internal readonly partial struct RowMerge
     {
         // A write may have expired at one site while a client at the other has kept it alive. The first site gets it
         // back now, or the merge would take it for removed.
-        var local = shared.UsesRulesV3 ? ExpiredWrites.Revive(stored, received) : stored.Versions;
-        var remote = shared.UsesRulesV3 ? ExpiredWrites.Revive(received, stored) : received.Versions;
+        var local = shared.Rules.RevivesExpiredWrites ? ExpiredWrites.Revive(stored, received) : stored.Versions;
+        var remote = shared.Rules.RevivesExpiredWrites ? ExpiredWrites.Revive(received, stored) : received.Versions;
         var localRow = SharedRows.ToMergedRow(local, columns);
         var remoteRow = SharedRows.ToMergedRow(remote, columns);
         var areConcurrent = !localRow.Seen.Covers(remoteRow.Seen) && !remoteRow.Seen.Covers(localRow.Seen);
@@ -33,7 +32,7 @@ internal readonly partial struct RowMerge
         {
             var localLosses = LostBy(localRow, remoteRow, expiries);
             var remoteLosses = LostBy(remoteRow, localRow, expiries);
-            if (shared.UsesRulesV2)
+            if (shared.Rules.TracksWinners)
             {
                 DropEarlierLosses(local, received with { Versions = remote }, remoteLosses);
             }
@@ -43,7 +42,7 @@ internal readonly partial struct RowMerge
         }
 
         var merged = localRow.Merge(remoteRow);
-        return RowVersions.Of(shared.ErasesLate ? WithoutDeletedAmounts(merged, localRow, ref expiries) : merged);
+        return RowVersions.Of(shared.Rules.ErasesLate ? WithoutDeletedAmounts(merged, localRow, ref expiries) : merged);
     }
 
     /// <summary>
@@ -74,7 +73,8 @@ internal readonly partial struct RowMerge
         var hasExpired = !side.Exists && !expiries.Of(side.Last).IsNever;
 
         // A row that was created after the tombstone was forgotten lacks the delete's origin, if that has ended.
-        var wasCreatedAgain = !side.Exists && shared.ErasesLate && EndedOrigins.MayHaveSeen(otherSide.Seen, side.Last);
+        var wasCreatedAgain =
+            !side.Exists && shared.Rules.ErasesLate && EndedOrigins.MayHaveSeen(otherSide.Seen, side.Last);
         if (hasExpired || wasCreatedAgain)
         {
             return [];
@@ -82,7 +82,7 @@ internal readonly partial struct RowMerge
 
         // A lost version holds the complete row, so it suffices to store the latest loss of each origin.
         var losses = ColumnConflicts.LostBy(side, otherSide);
-        return shared.UsesRulesV2
+        return shared.Rules.TracksWinners
             ? [.. losses.OrderByDescending(static loss => loss.Lost).DistinctBy(static loss => loss.Lost.Origin)]
             : [.. losses];
     }

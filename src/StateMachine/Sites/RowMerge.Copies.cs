@@ -21,8 +21,7 @@ internal readonly partial struct RowMerge
         var newest = result.Newest!;
         var isSameWrite = newest.Stamp == local.Newest?.Stamp;
 
-        // Copies are recognized only from version 2 of the merge rules on, and only if there is a local version.
-        if (!shared.UsesRulesV2 || local.Newest is not { } localVersion)
+        if (!shared.Rules.RecognizesCopies || local.Newest is not { } localVersion)
         {
             return isSameWrite;
         }

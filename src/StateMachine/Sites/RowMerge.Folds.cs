@@ -13,7 +13,7 @@ namespace RaftCluster.StateMachine.Sites;
 // write of time 3. The row's vector no longer has it, so it would look like a new, concurrent write. To prevent that,
 // CoverFoldedVersions finds it in the table's vector, and puts A1: 3 back before the merge.
 //
-// All this applies from version 4 of the merge rules on (UsesRulesV4). Losses stores versions that lost in $conflicts.
+// Losses stores versions that lost in $conflicts.
 internal readonly partial struct RowMerge
 {
     /// <summary>Moves origins that have ended at all sites from the row's vector to the table's.</summary>
@@ -21,7 +21,7 @@ internal readonly partial struct RowMerge
     public void FoldOrigins(VersionVector confirmed)
     {
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
-        if (!shared.UsesRulesV4 || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
+        if (!shared.Rules.FoldsOrigins || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
         {
             return;
         }
@@ -53,7 +53,10 @@ internal readonly partial struct RowMerge
     /// resolution), and for a row without a local version.
     /// </summary>
     private bool MayLackOrigins(SharedRecord stored, SharedRecord remote) =>
-        shared.UsesRulesV4 && !table.MergesByColumns && !remote.IsResolution && stored.Versions.Newest is not null;
+        shared.Rules.FoldsOrigins
+        && !table.MergesByColumns
+        && !remote.IsResolution
+        && stored.Versions.Newest is not null;
 
     /// <summary>Removes from the received vector the entries that this site has folded.</summary>
     private SharedRecord WithoutFoldedOrigins(SharedRecord remote, SharedRecord stored)

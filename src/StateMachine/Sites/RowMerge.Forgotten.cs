@@ -120,8 +120,8 @@ internal readonly partial struct RowMerge
             }
         }
 
-        // No tombstone is forgotten while a site has an older release, and that site would count these parts.
-        return found.Count == 0 || table.DoOthersAccept(rows, shared, SharedTables.PagesWithLateErasure) ? found : [];
+        // No tombstone is forgotten while a site does not erase late, and that site would count these parts.
+        return found.Count == 0 || table.DoOthersAccept(rows, shared, static site => site.ErasesLate) ? found : [];
     }
 
     private static bool HasReplaced(Branch branch, string column, Stamp write, MergedRow local)

@@ -12,8 +12,6 @@ namespace RaftCluster.StateMachine.Sites;
 // - The end of a lease that a client has created. Only that client's site knows when it comes.
 // The last kind needs care. For example, a client of site A puts a row on its lease, and site B then replaces the row.
 // At A the row must leave the lease, or the lease's end would delete B's write.
-//
-// UsesRulesV2 and UsesRulesV3 are false only under older merge rules, whose log entries must keep their exact effect.
 internal readonly partial struct RowMerge
 {
     /// <summary>
@@ -22,9 +20,8 @@ internal readonly partial struct RowMerge
     /// </summary>
     private Expiries ExpiriesOf(SharedRecord stored, long lease)
     {
-        // Before version 2 of the merge rules, no expiry is replicated. A record without versions has nothing to
-        // expire.
-        if (!shared.UsesRulesV2 || stored.Versions.Newest is not { } newest)
+        // A record without versions has nothing to expire.
+        if (!shared.Rules.ReplicatesExpiry || stored.Versions.Newest is not { } newest)
         {
             return stored.Expiries;
         }
@@ -94,7 +91,7 @@ internal readonly partial struct RowMerge
     /// </summary>
     private Expiries WithExpiredWrites(Expiries expiries, RowVersions result, SharedRecord stored, SharedRecord remote)
     {
-        if (!shared.UsesRulesV3)
+        if (!shared.Rules.RevivesExpiredWrites)
         {
             return expiries;
         }

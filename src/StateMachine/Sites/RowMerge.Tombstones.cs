@@ -11,8 +11,7 @@ namespace RaftCluster.StateMachine.Sites;
 // {A: 2} remains. Then B is restored from an old backup, and sends a1. The row has no record, but the table's vector
 // covers a1, so a1 is known to be deleted.
 //
-// Seen is a row's own version vector, and Losses stores its lost versions in $conflicts. UsesRulesV2 to UsesRulesV4
-// are false only under older merge rules, whose log entries must keep their exact effect.
+// Seen is a row's own version vector, and Losses stores its lost versions in $conflicts.
 internal readonly partial struct RowMerge
 {
     /// <summary>
@@ -46,7 +45,7 @@ internal readonly partial struct RowMerge
         }
 
         // None of its versions was deleted here. Keep the record as it is, so that it need not be sent back.
-        return shared is { UsesRulesV3: true, UsesRulesV4: false } ? AcceptUnderRulesV3(remote, forgotten) : remote;
+        return shared.Rules.CoversForgottenInNewRows ? AcceptUnderRulesV3(remote, forgotten) : remote;
     }
 
     /// <summary>
@@ -77,7 +76,7 @@ internal readonly partial struct RowMerge
         // - That keeps other deleted versions of the row from returning.
         // - It protects lost versions. Say b1 lost to a1 before the delete, and B now sends b1 again. A record that has
         //   seen b1 but not a1 would seem to have replaced b1 before any conflict, so all sites would drop the lost b1.
-        var seen = shared.UsesRulesV2 ? remote.Seen.With(forgotten) : remote.Seen;
+        var seen = shared.Rules.CoversForgotten ? remote.Seen.With(forgotten) : remote.Seen;
         var remaining = RowVersions.Of(seen, remote.Versions.Where(version => !forgotten.Has(version.Stamp)));
         if (remaining.Newest is not null || deleted.Count == 0)
         {

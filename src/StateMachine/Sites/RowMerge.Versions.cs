@@ -12,16 +12,15 @@ namespace RaftCluster.StateMachine.Sites;
 //
 // Seen is a row's version vector. "table" is the shared table, and Losses stores its lost versions in $conflicts.
 // Expiries say when each version ends. An expired version (IsExpiredVersion) is a delete that has kept the stamp (time
-// and writer) and the expiry of its write. UsesRulesV2 and UsesRulesV3 are false only under older merge rules, whose
-// log entries must keep their exact effect. Read them as true to see the newest behaviour.
+// and writer) and the expiry of its write.
 internal readonly partial struct RowMerge
 {
     /// <summary>The versions of two records that neither side has replaced.</summary>
     /// <param name="expiries">Those of both records. Only <c>ChooseWhenNoneIsLeft</c> may add one.</param>
     private RowVersions MergeVersions(SharedRecord local, SharedRecord remote, ref Expiries expiries)
     {
-        var result = local.MergeVersions(remote, revives: shared.UsesRulesV3);
-        if (result.Newest is not null || !shared.UsesRulesV2)
+        var result = local.MergeVersions(remote, revives: shared.Rules.RevivesExpiredWrites);
+        if (result.Newest is not null || !shared.Rules.ReplicatesExpiry)
         {
             return result;
         }
@@ -136,7 +135,7 @@ internal readonly partial struct RowMerge
 
     private ImmutableArray<Stamp> DuplicatesIn(RowVersions row, List<RowVersion> distinct)
     {
-        if (!shared.UsesRulesV2)
+        if (!shared.Rules.RecognizesCopies)
         {
             return [];
         }

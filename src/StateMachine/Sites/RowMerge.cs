@@ -16,9 +16,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// </summary>
 /// <remarks>
 /// A <see cref="SharedRecord"/> has two parts. Its <c>Versions</c> are the row's concurrent versions with their version
-/// vector; readers see the <c>Newest</c>. Its <c>Expiries</c> say when each version ends. The checks of
-/// <c>UsesRulesV2</c> and <c>UsesRulesV3</c> let old log entries keep their exact effect. Read them as true to see the
-/// newest behaviour.
+/// vector; readers see the <c>Newest</c>. Its <c>Expiries</c> say when each version ends.
 /// <para>
 /// This file has the steps of a merge: <c>PrepareRecords</c>, <c>Merge</c>, and storing the result. The details are in
 /// the other parts: which versions remain (<c>Versions</c>, <c>Columns</c>), when they expire (<c>Leases</c>,
@@ -184,7 +182,7 @@ internal readonly partial struct RowMerge(
     /// because the sender sends the row again once it has a1.
     /// </remarks>
     private bool MustSkipForNow(SharedRecord stored, SharedRecord remote) =>
-        shared.UsesRulesV3 && !remote.IsResolution && stored.MustDelayRevival(remote);
+        shared.Rules.RevivesExpiredWrites && !remote.IsResolution && stored.MustDelayRevival(remote);
 
     /// <summary>
     /// Adds the expiry of the version that a resolution has written. A resolution has no TTL of its own. It lasts as
@@ -198,7 +196,7 @@ internal readonly partial struct RowMerge(
         Expiries localExpiries
     )
     {
-        if (!shared.UsesRulesV2 || resolution.Versions.Newest is not { IsDelete: false } written)
+        if (!shared.Rules.ReplicatesExpiry || resolution.Versions.Newest is not { IsDelete: false } written)
         {
             return expiries;
         }
@@ -214,7 +212,7 @@ internal readonly partial struct RowMerge(
     /// </summary>
     private void DropReplacedLosses(RowVersions local, SharedRecord remote)
     {
-        var tracksWinners = shared.UsesRulesV2 && table.Rule == ConflictRule.Newest;
+        var tracksWinners = shared.Rules.TracksWinners && table.Rule == ConflictRule.Newest;
         if (tracksWinners && !remote.IsResolution && !remote.Versions.Seen.Covers(local.Seen))
         {
             Losses.DropReplaced(local, remote);

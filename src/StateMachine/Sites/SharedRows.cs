@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using RaftCluster.StateMachine.Earlier;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
@@ -71,10 +72,7 @@ public static class SharedRows
             baseOrigin
         );
 
-    /// <summary>
-    /// Whether this site replicates the deadlines of rows. That came with version 2 of the logic that merges rows.
-    /// </summary>
-    public static bool UsesRulesV2(IRowReader rows)
+    internal static SiteRules RulesOf(IRowReader rows)
     {
         // A temporary cache, only to parse the local site's row.
         var shared = new SharedTables();
@@ -82,7 +80,7 @@ public static class SharedRows
             LocalSiteKey,
             (rows.Get(SystemTables.Sites, LocalSiteKey, rows.Position.Revision)?.Value ?? default).Span
         );
-        return shared.UsesRulesV2;
+        return shared.Rules;
     }
 
     /// <summary>

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.StateMachine.Earlier;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
@@ -23,11 +24,6 @@ internal sealed class SharedTable(string name)
     /// all of them could send a write of an earlier one.
     /// </summary>
     private const int MaxForgottenOrigins = 10_000;
-
-    /// <summary>
-    /// The first format of replication responses (pages) whose sites can merge a row that lacks its ended origins.
-    /// </summary>
-    private const int PagesWithFolds = 4;
 
     private VersionVector? _forgotten;
 
@@ -67,7 +63,7 @@ internal sealed class SharedTable(string name)
 
     /// <summary>
     /// See <see cref="MergedEdit.KeepsOverLongNumbers"/>. Only a definition with recorded changes does that, because
-    /// only entries of <see cref="EntryFormats.OfUnitedDefinitions"/> store one.
+    /// the entries from before such definitions must keep their effect.
     /// </summary>
     public bool KeepsOverLongNumbers { get; private init; }
 
@@ -125,19 +121,19 @@ internal sealed class SharedTable(string name)
     public VersionVector SeenByNewRow(Overlay rows, SharedTables shared)
     {
         var forgotten = Forgotten(rows);
-        if (!shared.UsesRulesV4 || forgotten.Origins.IsEmpty)
+        if (!shared.Rules.FoldsOrigins || forgotten.Origins.IsEmpty)
         {
             return forgotten;
         }
 
         var seen = WithoutEndedOrigins(forgotten, Stamp.At(Math.Max(1, rows.Time), shared.OriginIn(this)));
         var isShorter = seen.Origins.Length < forgotten.Origins.Length;
-        return isShorter && DoOthersAccept(rows, shared, PagesWithFolds) ? seen : forgotten;
+        return isShorter && DoOthersAccept(rows, shared, static site => site.ReadsFoldedRows) ? seen : forgotten;
     }
 
     /// <summary>Whether it merges by columns, and this site has forgotten a tombstone of it.</summary>
     public bool MayHaveForgottenMergedRows(Overlay rows, SharedTables shared) =>
-        MergesByColumns && shared.ErasesLate && !Forgotten(rows).Origins.IsEmpty;
+        MergesByColumns && shared.Rules.ErasesLate && !Forgotten(rows).Origins.IsEmpty;
 
     /// <summary>The table's vector without the origins that have ended, or that a new write ends.</summary>
     /// <remarks>
@@ -153,27 +149,22 @@ internal sealed class SharedTable(string name)
             ended.Origins.IsEmpty ? all : all.Where(write => !ended.Has(write));
     }
 
-    /// <summary>
-    /// Whether all other sites of the table have reported that they accept a format of replication responses (pages),
-    /// which tells what their release can read.
-    /// </summary>
-    public bool DoOthersAccept(Overlay rows, SharedTables shared, int pageFormat) =>
-        Sites.All(site => site == shared.LocalSiteName || PageFormatOf(rows, site) >= pageFormat);
+    /// <summary>Whether all other sites of the table have a rule, by what they have reported.</summary>
+    public bool DoOthersAccept(Overlay rows, SharedTables shared, Func<SiteRules, bool> rule) =>
+        Sites.All(site => site == shared.LocalSiteName || rule(RulesOf(rows, site)));
 
     /// <summary>Adds writes to <see cref="Forgotten"/>, and stores that.</summary>
     /// <remarks>The cache is not rolled back, so the transaction must be one that can't fail any more.</remarks>
     public void Forget(Overlay rows, SharedTables shared, VersionVector seen)
     {
-        // Before version 4, the merge rules store even an unchanged vector, and have no limit. Log entries from then
-        // must keep that effect.
-        if (shared.UsesRulesV4 && Forgotten(rows).Covers(seen))
+        if (shared.Rules.FoldsOrigins && Forgotten(rows).Covers(seen))
         {
             return;
         }
 
         _forgotten = Forgotten(rows).With(seen);
         _forgottenNotEnded = null;
-        if (shared.UsesRulesV4 && _forgotten.Origins.Length > MaxForgottenOrigins)
+        if (shared.Rules.FoldsOrigins && _forgotten.Origins.Length > MaxForgottenOrigins)
         {
             var latestFirst = _forgotten.Origins.OrderByDescending(static entry => entry.Number);
             _forgotten = VersionVector.Of(latestFirst.Take(MaxForgottenOrigins));
@@ -187,16 +178,15 @@ internal sealed class SharedTable(string name)
         );
     }
 
-    // The newest page format that a site accepts, by its row in $sites. A site without a row gets 0: it accepts none.
-    private static int PageFormatOf(Overlay rows, string site)
+    private static SiteRules RulesOf(Overlay rows, string site)
     {
         if (rows.Find(SystemTables.Sites, Encoding.UTF8.GetBytes(site)) is not { } row)
         {
-            return 0;
+            return default;
         }
 
         using var json = JsonDocument.Parse(row.Value);
-        return json.RootElement.TryGetProperty("format", out var format) ? format.GetInt32() : 1;
+        return SiteRules.Of(json.RootElement);
     }
 
     private static Dictionary<string, ColumnForm> FormsIn(JsonElement definition, Dictionary<string, ColumnRule> rules)

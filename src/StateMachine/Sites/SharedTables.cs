@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using RaftCluster.StateMachine.Earlier;
 
 namespace RaftCluster.StateMachine.Sites;
 
@@ -7,14 +8,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// The state machine's cache of which tables are shared with other sites, and of this site's name and origin (its id in
 /// stamps). <c>EntryApplication</c> fills it from the system tables, and reports each later change of their rows.
 /// </summary>
-/// <remarks>
-/// It also has the version of the merge rules: the logic by which writes of shared rows are applied. A site switches to
-/// a later version by a log entry, so replaying older entries gives the same rows as before.
-/// </remarks>
 internal sealed class SharedTables
 {
-    public const int PagesWithLateErasure = 7;
-
     private readonly Dictionary<string, SharedTable> _tables = new(StringComparer.Ordinal);
     private string? _name;
     private FailoverRow _failovers = FailoverRow.None;
@@ -37,20 +32,10 @@ internal sealed class SharedTables
 
     public FailoverRoles Roles => _roles ??= new(_failovers, _name);
 
-    /// <summary>This site's state for each site with which it has switched roles since state version 9.</summary>
+    /// <summary>This site's state for each site with which it has switched roles.</summary>
     public Dictionary<string, Handover> Handovers { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>The newest page format that this site accepts, which follows its state version.</summary>
-    public int PageFormat { get; private set; }
-
-    /// <summary>Whether outcomes travel with shared rows. Pages of format 6 come with state version 9.</summary>
-    public bool UsesReceipts => PageFormat >= 6;
-
-    /// <summary>
-    /// Whether records keep <see cref="ExpiredValues"/>, and merged rows may lack their tombstones. Pages of format 7
-    /// come with state version 10.
-    /// </summary>
-    public bool ErasesLate => PageFormat >= PagesWithLateErasure;
+    public SiteRules Rules { get; private set; }
 
     public FailoverWindow Failovers { get; private set; } = new(FailoverRow.None);
 
@@ -65,25 +50,6 @@ internal sealed class SharedTables
     /// row's full version vector, and the writer must wait until the site has returned to its usual origin.
     /// </summary>
     public bool UsesSpareOrigin { get; private set; }
-
-    /// <summary>
-    /// Whether version 2 of the merge rules applies: expiry belongs to versions, and lost versions record their
-    /// winners. An entry of format <see cref="EntryFormats.OfSharedExpiry"/> turns that on, so older entries keep their
-    /// effect.
-    /// </summary>
-    public bool UsesRulesV2 { get; private set; }
-
-    /// <summary>
-    /// Whether version 3 of the merge rules applies: versions name clients' leases, and rows list their
-    /// <see cref="ExpiredWrites"/>. An entry of format <see cref="EntryFormats.OfHeldVersions"/> turns that on.
-    /// </summary>
-    public bool UsesRulesV3 { get; private set; }
-
-    /// <summary>
-    /// Whether version 4 of the merge rules applies: rows may lack their <see cref="EndedOrigins"/>. An entry of format
-    /// <see cref="EntryFormats.OfFoldedOrigins"/> turns that on.
-    /// </summary>
-    public bool UsesRulesV4 { get; private set; }
 
     /// <summary>Whether any table has homes. Safe to read from any thread.</summary>
     public bool HasHomes { get; private set; }
@@ -113,7 +79,7 @@ internal sealed class SharedTables
     /// plain origin, so that old log entries keep their effect.
     /// </remarks>
     public ulong OriginIn(SharedTable table) =>
-        UsesRulesV2 ? SiteNames.OriginInSharing(Origin, table.BaseOrigin) : Origin;
+        Rules.HasOriginPerSharing ? SiteNames.OriginInSharing(Origin, table.BaseOrigin) : Origin;
 
     /// <summary>The site that writes a table in place of this one; null for none.</summary>
     public string? ActiveSiteOf(SharedTable table) =>
@@ -175,10 +141,7 @@ internal sealed class SharedTables
         UsesSpareOrigin = false;
         _name = null;
         _roles = null;
-        PageFormat = 0;
-        UsesRulesV2 = false;
-        UsesRulesV3 = false;
-        UsesRulesV4 = false;
+        Rules = default;
         if (row.IsEmpty)
         {
             return;
@@ -188,12 +151,7 @@ internal sealed class SharedTables
         using var json = JsonDocument.ParseValue(ref reader);
         var site = json.RootElement;
         _name = site.GetProperty("name").GetString();
-        PageFormat = site.TryGetProperty("format", out var format) ? format.GetInt32() : 1;
-
-        var rulesVersion = site.TryGetProperty("rules", out var rules) ? rules.GetInt32() : 1;
-        UsesRulesV2 = rulesVersion >= 2;
-        UsesRulesV3 = rulesVersion >= 3;
-        UsesRulesV4 = rulesVersion >= 4;
+        Rules = SiteRules.Of(site);
 
         // The member "origin" is there only while the site does not write under its id.
         var hasOtherOrigin = site.TryGetProperty("origin", out var other);
@@ -201,8 +159,8 @@ internal sealed class SharedTables
         Origin = SiteNames.ParseOrigin(origin);
 
         // A site that can't safely go back to its former origin keeps the spare one for good, as its "usualOrigin".
-        // From version 4 of the merge rules on, that is no longer spare, or OriginLimit would reject writes forever.
+        // That is no longer spare, or OriginLimit would reject writes forever.
         var isUsual = site.TryGetProperty("usualOrigin", out var usual) && usual.ValueEquals(origin);
-        UsesSpareOrigin = hasOtherOrigin && !(UsesRulesV4 && isUsual);
+        UsesSpareOrigin = hasOtherOrigin && !(Rules.FoldsOrigins && isUsual);
     }
 }

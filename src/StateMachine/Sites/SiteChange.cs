@@ -9,7 +9,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// A site sends its changes in responses (pages), and the receiver's link (the task that requests them) proposes them
 /// to its own log. A page comes either from the sender's change log, or from a full copy of a table, as when the
 /// sharing begins. A "record" below is the change's payload, <see cref="SiteChange.Record"/>.
-/// <para>The numbers are stored and sent, so they must not change. Release 0.2.0 knows none from 75 on.</para>
+/// <para>The numbers are stored and sent, so they must not change.</para>
 /// </remarks>
 public enum SiteChangeKind : byte
 {

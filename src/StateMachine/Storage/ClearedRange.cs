@@ -19,10 +19,10 @@ internal sealed record ClearedRange(long Revision, byte[] From, byte[] To, byte[
 {
     private const byte Format = 1;
 
-    // An older release would take such a range for its revision's first one, so it must reject the record.
+    // For a range that is not the first one of its revision.
     private const byte FormatWithNumber = 2;
 
-    // An older release would end a lease with the new rows that have the keys of its hidden ones.
+    // For a range whose hidden rows stay listed with their leases.
     private const byte FormatOfListed = 3;
 
     private const byte FormatOfLease = 4;

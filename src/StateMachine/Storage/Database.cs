@@ -423,8 +423,7 @@ internal sealed unsafe partial class Database
             missing.Remove(family);
         }
 
-        // A store of format 1 lacks the families that format 2 added. If an existing store lacks others, it is damaged.
-        if (mode != OpenMode.OpenOrCreate && !missing.IsSubsetOf(StoreFormat.FamiliesSince2))
+        if (mode != OpenMode.OpenOrCreate && missing.Count > 0)
         {
             throw StoreFormat.MissingFamiliesError(folder, missing);
         }

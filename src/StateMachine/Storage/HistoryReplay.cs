@@ -53,8 +53,7 @@ public sealed class HistoryReplay : IDisposable
     }
 
     /// <summary>
-    /// Continues at a later revision, and keeps the history. No entry does this, so other nodes need a snapshot, and a
-    /// state version of <see cref="EntryFormats.OfSkippedRevisions"/>.
+    /// Continues at a later revision, and keeps the history. No entry does this, so other nodes need a snapshot.
     /// </summary>
     public void SkipTo(long revision)
     {

@@ -89,7 +89,7 @@ internal sealed partial class RowChanges(
     public ReadOnlyMemory<byte> RetainForResponse(ReadOnlyMemory<byte> bytes) => memory.RetainForResponse(bytes);
 
     /// <summary>
-    /// Switches the store to the format with <see cref="Family.Former"/>, which older releases can't open.
+    /// Switches the store to the format with <see cref="Family.Former"/>.
     /// </summary>
     public void UseNewestFormat()
     {

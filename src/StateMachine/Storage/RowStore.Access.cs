@@ -8,12 +8,6 @@ public sealed partial class RowStore
     /// <summary>The index and term of the last entry that changed a token before this start, if not flushed.</summary>
     public AppliedPosition LastAccessChange { get; private set; }
 
-    /// <summary>
-    /// Whether every release that may open the store after the entry at an index reads the journal. If not, a change
-    /// of a token is flushed, because a rollback after a crash would undo a revocation.
-    /// </summary>
-    public Func<long, bool> IsAccessJournalReadAt { get; set; } = static _ => true;
-
     public bool LacksAccessChanges => AccessJournal.IsAhead(LastAccessChange, Applied);
 
     /// <summary>Called by a recovery, once it has repeated the lost changes in an entry of its own.</summary>

@@ -224,7 +224,7 @@ public sealed partial class RowStore : IStateMachine
             }
 
             _instance.Commit(after);
-            _instance.PersistAccessChanges(after, IsAccessJournalReadAt);
+            _instance.PersistAccessChanges(after);
 
             // Raise the index before the view, so that no reader sees changed tokens and still trusts cached ones.
             if (_instance.Application.AccessChanges.Count > 0)

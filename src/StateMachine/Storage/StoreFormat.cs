@@ -3,15 +3,15 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Reads, checks and upgrades the format number of a store on disk, and reads the store's other metadata. The formats
-/// are: 1, without leases and idempotency keys; 2, that of a new store; 3, with range clearings and the column family
+/// Reads and checks the format number of a store on disk, and reads the store's other metadata. The formats
+/// are: 2, that of a new store; 3, with range clearings and the column family
 /// <see cref="Family.Former"/> for superseded versions; 4, with the progress records of subscriptions. These numbers
 /// are unrelated to the formats of log entries.
 /// </summary>
 internal static class StoreFormat
 {
     /// <summary>
-    /// The newest format. A store moves to a format only when it needs it, so older versions can open it until then.
+    /// The newest format. A store moves to a format only when it needs it.
     /// </summary>
     public const byte Current = WithProgress;
 
@@ -26,25 +26,18 @@ internal static class StoreFormat
 
     /// <summary>
     /// Replaces the format while a large entry is partly written. A journal lets this version recover from a crash at
-    /// that point. Older versions know no journal, and reject the store because they don't know this format.
+    /// that point.
     /// </summary>
     public const byte Unfinished = byte.MaxValue;
 
     // The format of a new store, which has no cleared ranges and does not use the family Former.
     private const byte OfNewStore = 2;
 
-    /// <summary>The families that a store of format 1 does not have.</summary>
-    public static readonly Family[] FamiliesSince2 = [Family.LeaseRows, Family.Keys];
-
-    // A store of format 1 has no leases and no idempotency keys. Upgrading it adds their empty families.
-    private const byte WithoutLeases = 1;
-
-    /// <summary>Checks and upgrades the format of an existing store, or initializes an empty one.</summary>
+    /// <summary>Checks the format of an existing store, or initializes an empty one.</summary>
     public static void CheckOrInitialize(Database database)
     {
-        if (TryReadFormat(database) is { } format)
+        if (TryReadFormat(database) is not null)
         {
-            UpgradeFormat1(database, format);
             return;
         }
 
@@ -69,9 +62,6 @@ internal static class StoreFormat
             StorageFault.Corrupt,
             "it has no format number, so it was never initialized as a store"
         );
-
-    /// <summary>Checks the format as <see cref="Check"/> does, and upgrades a store of format 1.</summary>
-    public static void CheckAndUpgrade(Database database) => UpgradeFormat1(database, Check(database));
 
     /// <summary>The format of a store that uses the given features.</summary>
     public static byte Of(bool usesFormer, bool hasProgress) =>
@@ -149,23 +139,6 @@ internal static class StoreFormat
             $"it lacks the column families {string.Join(", ", families.Order()).ToLowerInvariant()}"
         );
 
-    /// <summary>
-    /// Raises a store of format 1 to format 2. Opening it has already created the column families that it lacked.
-    /// </summary>
-    private static void UpgradeFormat1(Database database, byte format)
-    {
-        if (format >= OfNewStore)
-        {
-            return;
-        }
-
-        Invariant.Holds(format == WithoutLeases, "every older store format must have an upgrade path");
-        using var batch = new WriteBatch();
-        database.Put(batch, Family.Meta, MetaRecords.FormatKey, [OfNewStore]);
-        database.Write(batch);
-        database.Flush();
-    }
-
     /// <summary>Reads the format, and checks that the store has its families; null for an empty store.</summary>
     private static byte? TryReadFormat(Database database)
     {
@@ -176,15 +149,14 @@ internal static class StoreFormat
         }
 
         var format = ParseFormat(database.Folder, record.Bytes);
-        Family[] mayBeMissing = format == WithoutLeases ? FamiliesSince2 : [];
-        var missing = database.MissingFamilies.Except(mayBeMissing).ToList();
+        var missing = database.MissingFamilies;
         return missing.Count > 0 ? throw MissingFamiliesError(database.Folder, missing) : format;
     }
 
     /// <summary>Returns the format number in its record. Throws unless this version can use such a store.</summary>
     private static byte ParseFormat(string folder, ReadOnlySpan<byte> format)
     {
-        if (format.Length != 1 || format[0] == 0)
+        if (format.Length != 1 || format[0] < OfNewStore)
         {
             throw new StorageException(folder, StorageFault.Corrupt, "its format number is corrupt");
         }

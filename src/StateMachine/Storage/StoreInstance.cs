@@ -97,7 +97,7 @@ internal sealed class StoreInstance : IDisposable
             }
             else
             {
-                StoreFormat.CheckAndUpgrade(database);
+                _ = StoreFormat.Check(database);
             }
 
             return new StoreInstance(database, StoreFormat.ReadPosition(database), StoreFormat.ReadFloor(database));
@@ -134,11 +134,11 @@ internal sealed class StoreInstance : IDisposable
     /// Makes a change of a token or of a leaderless table durable, before it becomes visible. After a crash a node
     /// serves some requests without a leader, and could otherwise accept a revoked token, or serve a dropped table.
     /// </summary>
-    public void PersistAccessChanges(in AppliedPosition position, Func<long, bool> isJournalReadAt)
+    public void PersistAccessChanges(in AppliedPosition position)
     {
         if (Application.AccessChanges is [_, ..] changes)
         {
-            _hasUnjournaledChanges |= !Access.TryRecord(position, changes) || !isJournalReadAt(position.Index);
+            _hasUnjournaledChanges |= !Access.TryRecord(position, changes);
         }
 
         // Leaderless rows outlive a lost log, so their definitions must be in the rows on disk.

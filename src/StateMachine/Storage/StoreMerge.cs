@@ -46,10 +46,9 @@ public static class StoreMerge
         [
             .. replicas.Where(one => StateOf(one) == state && FirstChangeOf(one) is not null).OrderBy(FirstChangeOf),
         ];
-        foreach (var family in Enum.GetValues<Family>().Except(first.MissingFamilies))
+        foreach (var family in Enum.GetValues<Family>())
         {
-            var sources = family == Family.Meta ? [first] : alike.FindAll(one => !one.MissingFamilies.Contains(family));
-            CopyFamily(sources, family, target);
+            CopyFamily(family == Family.Meta ? [first] : alike, family, target);
         }
 
         target.Flush();

@@ -41,11 +41,9 @@ public sealed record StoreSurvey(
             Scan(database, Family.Former, countVersion, stop);
             Scan(database, Family.Changes, static (_, value) => ParseChanges(value), stop);
 
-            // The families of leases and idempotency keys are read only for their checksums. An old store lacks them.
-            foreach (var family in StoreFormat.FamiliesSince2.Except(database.MissingFamilies))
-            {
-                Scan(database, family, static (_, _) => { }, stop);
-            }
+            // The families of leases and idempotency keys are read only for their checksums.
+            Scan(database, Family.LeaseRows, static (_, _) => { }, stop);
+            Scan(database, Family.Keys, static (_, _) => { }, stop);
 
             return new StoreSurvey(
                 StoreFormat.ReadPosition(database),

@@ -121,7 +121,6 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
     public byte[] ToArray()
     {
         var writer = new ByteWriter();
-        // Use the older format wherever it suffices, so that older nodes can read it.
         writer.U8(Parked.IsEmpty ? Format : FormatWithParked);
         writer.I64((long)Cluster);
         writer.I64(Reached.Revision);

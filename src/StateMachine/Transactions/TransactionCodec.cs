@@ -25,45 +25,6 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class TransactionCodec
 {
-    /// <summary>
-    /// The oldest entry format that can encode a transaction. An entry uses no newer one than it needs, so that older
-    /// nodes can apply it.
-    /// </summary>
-    public static byte FormatOf(Transaction transaction) =>
-        Math.Max(FormatOf(transaction.If), Math.Max(FormatOf(transaction.Then), FormatOf(transaction.Else)));
-
-    private static byte FormatOf(ImmutableArray<Condition> conditions)
-    {
-        var format = EntryFormats.OfTransactions;
-        foreach (var condition in conditions)
-        {
-            // Conditions on leases, on ranges and on long keys need format 4 (OfChoices), and those on amounts format
-            // 3.
-            format = condition switch
-            {
-                { Hides: not Json.ValueKinds.None } => EntryFormats.OfShownValues,
-                { Subject: ConditionSubject.Lease }
-                or { End: not null }
-                or { Key.Length: > FieldLimits.MaximumKeyLength } => Math.Max(format, EntryFormats.OfChoices),
-                { Subject: ConditionSubject.Amount } => Math.Max(format, EntryFormats.OfAmounts),
-                _ => format,
-            };
-        }
-
-        return format;
-    }
-
-    private static byte FormatOf(ImmutableArray<Operation> branch)
-    {
-        var format = EntryFormats.OfTransactions;
-        foreach (var operation in branch)
-        {
-            format = Math.Max(format, operation.Format);
-        }
-
-        return format;
-    }
-
     public static void Write(ByteWriter writer, Transaction transaction)
     {
         Expect.That(

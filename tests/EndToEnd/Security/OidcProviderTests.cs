@@ -138,13 +138,4 @@ public sealed class OidcProviderTests
             );
         }
     }
-
-    [Fact]
-    public async Task Issuer_is_rejected_below_its_state_version()
-    {
-        await using var cluster = await StartAsync(1, "--state-version", "5");
-        var body = $$"""{"issuer":"i","audience":"a","keys":{{MockProvider.SetOf(new TestKey("one").Jwk())}} }""";
-
-        Assert.Equal("not-supported", (await SendAsync(cluster.Nodes[0], Admin, $"PUT /v1/issuers/a {body}")).Code);
-    }
 }

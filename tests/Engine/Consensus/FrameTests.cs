@@ -2,6 +2,7 @@ using CsCheck;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Consensus;
 
@@ -70,78 +71,43 @@ public sealed class FrameTests
     public void A_hello_says_who_calls_and_whom_it_means()
     {
         var hello = new Frame.HelloBody(
-            new ProtocolRange(4, 5),
             0xFEED_BEEF,
             PeerChannel.Votes,
             1_795_000_000_000,
             "n1",
             "n22",
             1L << 40,
-            3,
+            EntryCodec.Format,
             new HistorySpan(7, 9, 2)
         );
         Assert.Equal(hello, Frame.ReadHello(Frame.Hello(hello).AsSpan(Frame.HeadLength)));
-        var welcome = new Frame.WelcomeBody(1_795_000_000_000, 4, 3, new HistorySpan(7, 9, 2), 1_794_000_000_000);
-        Assert.Equal(welcome, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan(Frame.HeadLength)));
-
-        // Protocol 7 states no history span.
-        var older = Frame.ReadHello(Frame.Hello(hello).AsSpan()[Frame.HeadLength..^24]);
-        Assert.Equal(hello with { HistorySpan = default }, older);
-        Assert.Equal(
-            welcome with
-            {
-                HistorySpan = default,
-                Time = 0,
-            },
-            Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan()[Frame.HeadLength..^32])
+        var welcome = new Frame.WelcomeBody(
+            1_795_000_000_000,
+            EntryCodec.Format,
+            new HistorySpan(7, 9, 2),
+            1_794_000_000_000
         );
+        Assert.Equal(welcome, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan(Frame.HeadLength)));
 
         // What a later version adds comes behind.
         Assert.Equal(hello, Frame.ReadHello([.. Frame.Hello(hello).AsSpan(Frame.HeadLength), 1, 2, 3]));
         Assert.Equal(welcome, Frame.ReadWelcome([.. Frame.Welcome(welcome).AsSpan(Frame.HeadLength), 1, 2, 3]));
     }
 
-    /// <summary>Protocol 3's had no range, and ended with the configuration.</summary>
     [Fact]
-    public void An_older_hello_is_read_as_far_as_its_number()
+    public void Greeting_below_the_floor_is_read_as_far_as_its_version()
     {
-        var frame = Frame.Hello(
-            new Frame.HelloBody(new ProtocolRange(3, 3), 7, PeerChannel.Votes, 1, "n1", "n2", 9, 2)
-        );
-        var hello = Frame.ReadHello(frame.AsSpan(Frame.HeadLength)[..^4]);
-        Assert.Equal(
-            (new ProtocolRange(3, 3), 7UL, "n1", "n2"),
-            (hello.Protocols, hello.ClusterId, hello.From, hello.To)
-        );
-    }
+        var hello = new Frame.HelloBody(7, PeerChannel.Votes, 1, "n1", "n2", 9, StateVersion: 2);
+        var welcome = new Frame.WelcomeBody(1, StateVersion: 2);
 
-    [Theory]
-    [InlineData(4, 4, 4, 4, 4)]
-    [InlineData(4, 5, 4, 4, 4)]
-    [InlineData(4, 4, 4, 5, 4)]
-    [InlineData(4, 5, 5, 6, 5)]
-    [InlineData(4, 4, 5, 5, null)]
-    [InlineData(5, 6, 3, 4, null)]
-    public void Two_nodes_speak_the_newest_protocol_that_both_know(
-        int low,
-        int high,
-        int otherLow,
-        int otherHigh,
-        int? common
-    )
-    {
-        var (one, other) = (
-            new ProtocolRange((ushort)low, (ushort)high),
-            new ProtocolRange((ushort)otherLow, (ushort)otherHigh)
-        );
-        Assert.Equal(common, one.NewestCommon(other));
-        Assert.Equal(common, other.NewestCommon(one));
+        Assert.Equal(hello, Frame.ReadHello(Frame.Hello(hello).AsSpan()[Frame.HeadLength..^24]));
+        Assert.Equal(welcome, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan()[Frame.HeadLength..^32]));
     }
 
     [Fact]
     public void A_hello_of_something_else_is_rejected()
     {
-        var hello = Frame.Hello(new Frame.HelloBody(ProtocolRange.Local, 1, PeerChannel.Votes, 1, "n1", "n2", 0, 2));
+        var hello = Frame.Hello(new Frame.HelloBody(1, PeerChannel.Votes, 1, "n1", "n2", 0, 2));
         hello[Frame.HeadLength]++;
         Assert.Throws<InvalidDataException>(() => Frame.ReadHello(hello.AsSpan(Frame.HeadLength)));
     }
@@ -169,21 +135,6 @@ public sealed class FrameTests
                     Assert.Equal(reply, Frame.ReadAppendReply(Frame.AppendReply(reply).AsMemory(Frame.HeadLength)));
                 }
             );
-
-    [Fact]
-    public void Answers_with_and_without_room_are_understood_by_old_and_new_nodes()
-    {
-        var older = Frame.Numbers(FrameKind.AppendReply, 3, 7, 2);
-        Assert.Equal(new AppendReply(3, 7, 2), Frame.ReadAppendReply(older.AsMemory(Frame.HeadLength)));
-
-        // They read what they know of a frame, from its beginning.
-        var newer = Frame.AppendReply(new AppendReply(3, 7, 2, 1000, IsLow: true));
-        Assert.True(
-            older
-                .AsSpan(Frame.HeadLength)
-                .SequenceEqual(newer.AsSpan(Frame.HeadLength, older.Length - Frame.HeadLength))
-        );
-    }
 
     private static byte[] Write(in AppendRequest request)
     {

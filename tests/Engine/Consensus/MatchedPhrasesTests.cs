@@ -17,11 +17,6 @@ public sealed class MatchedPhrasesTests
     public void Phrase_that_released_clients_match_is_unchanged(string released, string today) =>
         Assert.Equal(released, today);
 
-    // By this rejection, a node notices that a process from before 0.7.0 runs at a member's address.
-    [Fact]
-    public void Rejection_of_a_caller_with_the_nodes_own_name_is_unchanged() =>
-        Assert.Equal("n1 is not another member of this cluster", HelloRejection.NotAnotherMember("n1"));
-
     // Otherwise each restart of a rolling upgrade would log warnings on the nodes of the other release.
     [Fact]
     public void Rejection_by_a_starting_node_is_unchanged()

@@ -249,7 +249,7 @@ public sealed class ReplicationTests
     public void Long_conflicting_log_is_found_in_few_probes()
     {
         var window = new AppendWindow(term: 3, next: 2000, chunkBytes: 1 << 20);
-        var view = new LeaderView(First: 1, Last: 2000, Committed: 0, Read: 0, _far, CanBypass: true, Now: default);
+        var view = new LeaderView(First: 1, Last: 2000, Committed: 0, Read: 0, _far, Now: default);
         var probes = 0;
 
         for (; Send(window, view) is { Previous: > 1000 } probe; probes++)
@@ -264,7 +264,7 @@ public sealed class ReplicationTests
     public void Entries_of_a_snapshot_are_not_sent_after_it()
     {
         var window = new AppendWindow(term: 3, next: 20, chunkBytes: 1 << 20);
-        var view = new LeaderView(First: 20, Last: 90, Committed: 90, Read: 0, _far, CanBypass: true, Now: default);
+        var view = new LeaderView(First: 20, Last: 90, Committed: 90, Read: 0, _far, Now: default);
         var rejected = new AppendReply(3, LastIndex: 5, (byte)HeartbeatResult.Rejected);
         Assert.True(window.OnReply(Send(window, view)!.Value, rejected, first: 20));
 
@@ -340,7 +340,7 @@ public sealed class ReplicationTests
     private static (AppendWindow Window, LeaderView View) Streaming(long last)
     {
         var window = new AppendWindow(term: 3, next: 1, chunkBytes: 1 << 20);
-        var view = new LeaderView(First: 1, Last: 1, Committed: 0, Read: 0, _far, CanBypass: true, Now: default);
+        var view = new LeaderView(First: 1, Last: 1, Committed: 0, Read: 0, _far, Now: default);
         Reply(window, Send(window, view)!.Value, HeartbeatResult.Replicated);
         return (window, view with { Last = last });
     }

@@ -7,6 +7,7 @@ using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Consensus.Voting;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Consensus;
 
@@ -324,8 +325,8 @@ public sealed class SetBackTests
     {
         var span = new HistorySpan(1, 2, 3) { HistoryId = ulong.MaxValue };
         var report = new LogReport(new LogMark(4, 5), new LogMark(6, 7));
-        var hello = new Frame.HelloBody(ProtocolRange.Local, 77, PeerChannel.Votes, 8, "a", "b", 9, 6, span, report);
-        var welcome = new Frame.WelcomeBody(8, 8, 6, span, 9, report);
+        var hello = new Frame.HelloBody(77, PeerChannel.Votes, 8, "a", "b", 9, EntryCodec.Format, span, report);
+        var welcome = new Frame.WelcomeBody(8, EntryCodec.Format, span, 9, report);
 
         Assert.Equal(hello, Frame.ReadHello(Frame.Hello(hello).AsSpan(Frame.HeadLength)));
         Assert.Equal(welcome, Frame.ReadWelcome(Frame.Welcome(welcome).AsSpan(Frame.HeadLength)));

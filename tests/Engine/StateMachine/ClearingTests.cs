@@ -200,9 +200,10 @@ public sealed class ClearingTests : IDisposable
             Range("a", "b"),
             new KnownSize(7, new TableSize(8, 9))
         );
-        var entry = EntryOf(
-            5,
-            EntryCodec.EncodeInEnvelope(null, [new Fence("lock", 3)], EntryCodec.EncodeTransaction(clearing))
+        var entry = EntryOfFormat(
+            4,
+            time: 5,
+            EntryCodec.EncodeInEnvelope(null, [new Fence("lock", 3)], Later(4, EntryCodec.EncodeTransaction(clearing)))
         );
         Golden.Matches("entry-4-clear", entry);
         Assert.Equal(4, EntryCodec.ReadHeader(entry).Format);

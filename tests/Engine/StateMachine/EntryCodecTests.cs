@@ -22,8 +22,11 @@ public sealed class EntryCodecTests
     [Fact]
     public void The_bytes_are_those_of_format_1()
     {
-        Golden.Matches("entry-1", Entry(1_700_000_000_123_456, OneOfEach));
-        Golden.Matches("entry-1-empty", Entry(0));
+        Golden.Matches(
+            "entry-1",
+            EntryOfFormat(1, 1_700_000_000_123_456, [.. OneOfEach.Select(EntryCodec.EncodeTransaction)])
+        );
+        Golden.Matches("entry-1-empty", EntryOfFormat(1, time: 0));
     }
 
     [Fact]

@@ -20,12 +20,13 @@ public sealed class FormerVersionsTests : IDisposable
     {
         using (var store = RowStore.Open(_folder.Path))
         {
-            store.DoEncoded(Encode(raised, Put("a").ToOperation()));
+            store.DoEncoded(Encode(Put("a").ToOperation()), format: raised ? 4 : 3);
         }
 
         using (var store = RowStore.Open(_folder.Path))
         {
-            store.Do([.. Enumerable.Repeat(Put("a"), 19)]);
+            var puts = Enumerable.Repeat(EntryCodec.EncodeTransaction(Put("a")), 19);
+            store.Apply(2, 1, EntryOfFormat(1, time: 2, [.. puts]));
         }
 
         var database = Database.Open(_folder.Path, new RowStoreOptions());
@@ -58,7 +59,8 @@ public sealed class FormerVersionsTests : IDisposable
         {
             for (var step = 1; step <= 600; step++)
             {
-                store.DoEncoded(Next(random, raised: step > 60, clears));
+                var isRaised = step > 60;
+                store.DoEncoded(Next(random, clears && isRaised), format: isRaised ? EntryCodec.Format : 3);
                 if (store.Applied.Revision == states.Count)
                 {
                     states.Add([.. _keys.Select(key => store.Row(key))]);
@@ -79,26 +81,23 @@ public sealed class FormerVersionsTests : IDisposable
         Assert.Equal(0, StoreSurvey.Of(_folder.Path, TestContext.Current.CancellationToken).Versions);
     }
 
-    private static byte[] Encode(bool raised, params Operation[] operations) =>
-        EntryCodec.EncodeTransactionWithFormat(
-            raised ? EntryFormats.OfNewestStore : EntryFormats.OfTransactions,
-            Transaction.Of(operations)
-        );
+    private static byte[] Encode(params Operation[] operations) =>
+        EntryCodec.EncodeTransaction(Transaction.Of(operations));
 
-    private static byte[] Next(Random random, bool raised, bool clears)
+    private static byte[] Next(Random random, bool clears)
     {
         var key = _keys[random.Next(_keys.Length)];
         var put = Put(key, $"{random.Next()}").ToOperation();
         return random.Next(50) switch
         {
-            0 or 1 => Encode(raised, Delete(key).ToOperation()),
-            2 => Encode(raised, Delete(key).ToOperation(), put),
-            3 => Encode(raised, Put(key, new string('v', FormerVersions.MaxRowLength)).ToOperation()),
-            4 when raised && clears => EntryCodec.EncodeTransaction(
+            0 or 1 => Encode(Delete(key).ToOperation()),
+            2 => Encode(Delete(key).ToOperation(), put),
+            3 => Encode(Put(key, new string('v', FormerVersions.MaxRowLength)).ToOperation()),
+            4 when clears => EntryCodec.EncodeTransaction(
                 new Clearing(Transaction.Of(), Table, Range(key, ""), default)
             ),
-            < 10 => Encode(raised, put, Put("b").ToOperation()),
-            _ => Encode(raised, put),
+            < 10 => Encode(put, Put("b").ToOperation()),
+            _ => Encode(put),
         };
     }
 

@@ -8,7 +8,7 @@ namespace RaftCluster.Tests.StateMachine;
 /// <summary>The end of a large lease leaves its rows in place, and has the results of one that moves them.</summary>
 public sealed class HiddenLeaseTests
 {
-    private const int Lazy = EntryFormats.OfLazyDrops;
+    private const int Lazy = EntryFormats.Floor;
 
     private static readonly RowStoreOptions _always = new()
     {

@@ -1,6 +1,7 @@
 using System.Text;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
+using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.StateMachine;
 
@@ -58,11 +59,8 @@ public sealed class ImportTests : IDisposable
     }
 
     [Fact]
-    public void Import_needs_state_version_5_and_a_note_needs_none()
+    public void A_note_takes_no_revision()
     {
-        Assert.Equal(5, EntryCodec.FormatOf(EntryCodec.EncodeTransaction(Transaction.Of(Change("a", 1)))));
-        Assert.Equal(2, EntryCodec.FormatOf(EntryCodec.EncodeTransaction(Notes.RecordEtcdClients)));
-
         var before = _store.Applied;
         _ = Apply([.. Notes.RecordEtcdClients.Then]);
         using var rows = _store.Read();
@@ -76,7 +74,7 @@ public sealed class ImportTests : IDisposable
         var changes = Transaction.Of(Change("a", 7) with { Lease = 9 }, Change("b", 0, begins: false));
         Golden.Matches(
             "entry-5-import",
-            EntryCodec.ComposeEntry(default(RequestId), 1, EntryCodec.EncodeTransaction(changes))
+            EntryCodec.ComposeEntryForVersion(5, default, 1, [Later(5, EntryCodec.EncodeTransaction(changes))])
         );
 
         Assert.True(EntryCodec.ReadTransactions(Golden.Read("entry-5-import")).Next(out var read));

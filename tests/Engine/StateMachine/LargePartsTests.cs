@@ -54,9 +54,9 @@ public sealed class LargePartsTests
             LargeParts = [new(Range("b", "c"), known)],
         };
 
-        var entry = EntryOf(5, EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Choose([], [], [delete]))));
+        var encoded = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Choose([], [], [delete])));
+        var entry = EntryOfFormat(9, time: 5, Later(9, encoded));
 
-        Assert.Equal(9, EntryCodec.ReadHeader(entry).Format);
         Golden.Matches("entry-9-large-parts", entry);
     }
 

@@ -10,7 +10,7 @@ namespace RaftCluster.Tests.StateMachine;
 /// <summary>A drop does not visit the rows that are on leases, and has the results of one that does.</summary>
 public sealed class LazyDropTests
 {
-    private const int Lazy = EntryFormats.OfLazyDrops;
+    private const int Lazy = EntryFormats.Floor;
 
     private static readonly byte[] _drop = EntryCodec.EncodeTransaction(
         new Clearing(Transaction.Of(new Operation.Delete(SystemTables.Tables, Bytes("t"))), "t", KeyRange.All, default)

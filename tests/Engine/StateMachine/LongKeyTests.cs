@@ -5,14 +5,14 @@ using static RaftCluster.Tests.StateMachine.Entries;
 namespace RaftCluster.Tests.StateMachine;
 
 /// <summary>
-/// Keys of more than 1,024 bytes, which only entries of format 4 have, through all that the store keeps of them.
+/// Keys of more than 1,024 bytes, through all that the store keeps of them.
 /// </summary>
 public sealed class LongKeyTests
 {
     private static readonly int[] _lengths = [1025, 65_534, 65_535, 70_000, FieldLimits.MaximumLongKeyLength];
 
     [Fact]
-    public void An_entry_with_one_takes_format_4_and_any_other_the_format_that_it_had()
+    public void Write_that_stores_one_has_the_prefix_by_which_a_leader_finds_it()
     {
         var (usual, longer) = (new byte[1024], new byte[1025]);
         foreach (
@@ -22,28 +22,19 @@ public sealed class LongKeyTests
                     key => EntryCodec.EncodeTransaction(new Command.Delete("kv", key, Precondition.None)),
                     key => EntryCodec.EncodeTransaction(new Command.DeleteRange("kv", default, key)),
                     key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Put("kv", key, default, null))),
-                    key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Delete("kv", key))),
-                    key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.DeleteRange("kv", key, default))),
-                    key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get("kv", key))),
-                    key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Range("kv", default, key, 5))),
                     key =>
                         EntryCodec.EncodeTransaction(
                             Transaction.Of(new Operation.Add("kv", key, null, "1"u8.ToArray()))
                         ),
                     key =>
                         EntryCodec.EncodeTransaction(
-                            new Transaction(
-                                [],
-                                [Condition.OnNumber("kv", key, ConditionSubject.Version, Comparison.Equal, 1)],
-                                [],
-                                []
-                            )
+                            Transaction.Of(new Operation.Choose([], [], [new Operation.Put("kv", key, default, null)]))
                         ),
                 ]
         )
         {
-            Assert.InRange(EntryCodec.FormatOf(of(usual)), 1, 2);
-            Assert.Equal(EntryFormats.OfLongKeys, EntryCodec.FormatOf(of(longer)));
+            Assert.Equal(0, EntryCodec.FormatOf(of(usual)));
+            Assert.Equal(EntryCodec.FormatOfLongKeys, EntryCodec.FormatOf(of(longer)));
             Assert.Equal(4, EntryCodec.FormatOf(EncodeInEnvelope(of(longer))));
         }
 

@@ -60,7 +60,6 @@ public sealed class OldPagesTests : IDisposable
     [Fact]
     public void Pages_from_long_ago_learn_where_the_old_versions_are()
     {
-        UseNewestFormat();
         WriteElsewhere(LongAgo);
         for (var round = 0; round < 10; round++)
         {
@@ -108,7 +107,6 @@ public sealed class OldPagesTests : IDisposable
     {
         var random = new Random(2);
         List<(long Revision, string[] Rows)> states = [];
-        UseNewestFormat();
         for (var round = 0; round < 60; round++)
         {
             // Long values and deletes interrupt the chain of a row's versions.
@@ -142,11 +140,6 @@ public sealed class OldPagesTests : IDisposable
         static string[] Describe(IEnumerable<Row> rows) =>
             [.. rows.Select(static row => $"{Text(row.Key)} {row.Revision} {row.Value.Length}")];
     }
-
-    private void UseNewestFormat() =>
-        _store.DoEncoded(
-            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfNewestStore, Transaction.Of(Put("l").ToOperation()))
-        );
 
     private long StepsOfPage(string start, long revision, int rows = 10)
     {

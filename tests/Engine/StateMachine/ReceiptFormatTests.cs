@@ -13,7 +13,7 @@ public sealed class ReceiptFormatTests
     {
         var key = new IdempotencyOptions("key", new Hash128(5, 6), 7, 8) { Attempt = new(Request, 9, -1) };
 
-        Golden.Matches("envelope-9", KeyProbe.Encode(key));
+        Golden.Matches("envelope-9", Entries.Later(9, KeyProbe.Encode(key)));
         Assert.Equal(key with { Attempt = default }, KeyProbe.KeyOf(Golden.Read("envelope-9")));
     }
 

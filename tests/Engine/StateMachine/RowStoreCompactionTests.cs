@@ -199,10 +199,9 @@ public sealed class RowStoreCompactionTests : IDisposable
     }
 
     [Fact]
-    public void A_raise_takes_the_latest_format_and_stands_alone()
+    public void A_raise_stands_alone()
     {
         var raise = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(41, Raises: true)));
-        Assert.Equal(EntryFormats.OfChoices, EntryCodec.FormatOf(raise));
         var reader = EntryCodec.ReadTransactions(EntryCodec.ComposeEntry(new RequestId(1, 2), 3, raise));
         Assert.True(reader.Next(out var transaction));
         Assert.Equal(new Operation.Compact(41, Raises: true), Assert.Single(transaction.Transaction!.Then));

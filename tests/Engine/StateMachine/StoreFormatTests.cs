@@ -24,23 +24,14 @@ public sealed class StoreFormatTests : IDisposable
                 new Operation.Put("users", Bytes("on lease too"), Bytes("y"), null, lease)
             );
             var terms = new IdempotencyOptions("key", 0x0123456789abcdef, 60_000, 100);
-            store.Apply(7, 3, EntryOf(1_700_000_000_000_003, EntryCodec.EncodeInEnvelope(terms, [], operations)));
+            store.Apply(
+                7,
+                3,
+                EntryOfFormat(2, 1_700_000_000_000_003, EntryCodec.EncodeInEnvelope(terms, [], operations))
+            );
         }
 
         Holds("store-2");
-    }
-
-    [Fact]
-    public void Store_without_new_features_is_format_1_plus_number_and_row_counts()
-    {
-        using (var store = RowStore.Open(_folder.Path))
-        {
-            Fill(store);
-        }
-
-        StoreFiles.Rewrite(_folder.Path, MetaRecords.FormatKey, [1]);
-        RemoveSizes();
-        Holds("store-1", Family.Rows, Family.History, Family.Changes, Family.Meta);
     }
 
     [Fact]
@@ -107,39 +98,24 @@ public sealed class StoreFormatTests : IDisposable
 
     private static void Fill(RowStore store)
     {
-        store.Apply(3, 2, Entry(1_700_000_000_000_000, Put("a\0b", "one", contentType: "text/plain"), Put("z")));
-        store.Apply(4, 2, Entry(1_700_000_000_000_001, Put("a\0b", "two"), Put("u1", "x", table: "users")));
-        store.Apply(6, 3, Entry(1_700_000_000_000_002, DeleteRange("a", "b"), Put("z", "z2", Precondition.Absent)));
+        store.Apply(3, 2, OfFormat1(1_700_000_000_000_000, Put("a\0b", "one", contentType: "text/plain"), Put("z")));
+        store.Apply(4, 2, OfFormat1(1_700_000_000_000_001, Put("a\0b", "two"), Put("u1", "x", table: "users")));
+        store.Apply(6, 3, OfFormat1(1_700_000_000_000_002, DeleteRange("a", "b"), Put("z", "z2", Precondition.Absent)));
     }
 
-    /// <summary>
-    /// They are beside the format: an older version passes them over, and a newer one makes them anew.
-    /// </summary>
-    private void RemoveSizes()
-    {
-        var database = Database.Open(_folder.Path, new RowStoreOptions());
-        using var batch = new WriteBatch();
-        foreach (var table in (string[])["kv", "users"])
-        {
-            database.Delete(batch, Family.Meta, [.. MetaRecords.SizePrefix, .. Bytes(table)]);
-        }
-
-        database.Delete(batch, Family.Meta, MetaRecords.SizesRevisionKey);
-        database.Write(batch);
-        database.Flush();
-        database.Leave();
-    }
+    private static byte[] OfFormat1(long time, params Command[] commands) =>
+        EntryOfFormat(1, time, [.. commands.Select(EntryCodec.EncodeTransaction)]);
 
     private static byte[] EncodeTransaction(params Operation[] operations) =>
         EntryCodec.EncodeTransaction(Transaction.Of(operations));
 
-    private void Holds(string golden, params Family[] families)
+    private void Holds(string golden)
     {
         var database = Database.Open(_folder.Path, new RowStoreOptions());
         try
         {
             Assert.Equal(0, database.KeysOf(Family.Former));
-            foreach (var family in families.Length > 0 ? families : Enum.GetValues<Family>().Except([Family.Former]))
+            foreach (var family in Enum.GetValues<Family>().Except([Family.Former]))
             {
                 Golden.Matches($"{golden}-{family}".ToLowerInvariant(), Dump(database, family));
             }

@@ -75,12 +75,18 @@ public sealed class TransactionCodecTests
     [Fact]
     public void Transaction_of_format_3_states_it_enveloped_or_not()
     {
-        var plain = EntryCodec.EncodeTransaction(
+        var plain = EntryCodec.EncodeTransactionWithFormat(
+            minFormat: 3,
             new Transaction([], [OnAmount], [new Operation.Delete("kv", Bytes("a"))], [])
         );
         var enveloped = EntryCodec.EncodeInEnvelope(Terms, Fences, plain);
         Assert.Equal((3, 3), (EntryCodec.FormatOf(plain), EntryCodec.FormatOf(enveloped)));
-        var entry = EntryCodec.ComposeEntry(default, 1, plain, enveloped, EntryCodec.EncodeTransaction(LockingAgain));
+        var entry = EntryCodec.ComposeEntryForVersion(
+            3,
+            default,
+            1,
+            [plain, enveloped, EntryCodec.EncodeTransaction(LockingAgain)]
+        );
         Golden.Matches("entry-3", entry);
 
         var reader = EntryCodec.ReadTransactions(entry);
@@ -97,7 +103,7 @@ public sealed class TransactionCodecTests
     }
 
     [Fact]
-    public void A_chosen_id_and_an_end_that_says_which_lease_it_means_take_format_4()
+    public void A_chosen_id_and_an_end_that_says_which_lease_it_means_are_read_back()
     {
         var grant = new Operation.GrantLease(1000, null) { Id = long.MaxValue, IsLarge = true };
         var end = new Operation.EndLeases([7, long.MaxValue], 3) { Created = [7, 9] };
@@ -111,16 +117,11 @@ public sealed class TransactionCodecTests
         )
         {
             var encoded = EntryCodec.EncodeTransaction(Transaction.Of(operation));
-            Assert.Equal(4, EntryCodec.FormatOf(encoded));
             var reader = EntryCodec.ReadTransactions(EntryOf(1, encoded));
             Assert.True(reader.Next(out var read));
             Assert.Equal(encoded, EntryCodec.EncodeTransaction(Transaction.Of(read.Transaction!.Then[0])));
         }
 
-        Assert.Equal(
-            2,
-            EntryCodec.FormatOf(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([7], 3))))
-        );
         Assert.Equal(
             """{"ttl":1000,"implicit":false,"created":5,"large":true}""",
             Text(new LeaseRecord(1000, false, 5) { IsLarge = true }.ToJson())
@@ -129,12 +130,11 @@ public sealed class TransactionCodecTests
     }
 
     [Fact]
-    public void A_lease_says_whose_it_is_in_format_4()
+    public void A_lease_says_whose_it_is()
     {
         var encoded = EncodeLease(["kv/app/", "orders"]);
         var reader = EntryCodec.ReadTransactions(EntryOf(1, encoded));
 
-        Assert.Equal((4, 2), (EntryCodec.FormatOf(encoded), EntryCodec.FormatOf(EncodeLease([]))));
         Assert.True(reader.Next(out var read));
         Assert.Equal(["kv/app/", "orders"], Assert.IsType<Operation.GrantLease>(read.Transaction!.Then.Single()).On);
 
@@ -150,7 +150,7 @@ public sealed class TransactionCodecTests
     }
 
     [Fact]
-    public void Transaction_of_format_4_states_it()
+    public void The_bytes_of_a_choice_are_those_of_format_4()
     {
         var nested = new Operation.Choose(
             [
@@ -167,8 +167,7 @@ public sealed class TransactionCodecTests
             [new Operation.Choose([], [new Operation.Rewrite("kv", Bytes("a"), Bytes("new"), null)], [])]
         );
         var encoded = EntryCodec.EncodeTransaction(Transaction.Of(nested));
-        Assert.Equal(4, EntryCodec.FormatOf(encoded));
-        Golden.Matches("entry-4", EntryOf(1, encoded));
+        Golden.Matches("entry-4", EntryOfFormat(4, 1, Later(4, encoded)));
 
         var reader = EntryCodec.ReadTransactions(EntryOf(1, encoded));
         Assert.True(reader.Next(out var view));
@@ -186,9 +185,8 @@ public sealed class TransactionCodecTests
                 "application/json"
             )
         );
-        var encoded = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, define);
-        Assert.Equal(4, EntryCodec.FormatOf(encoded));
-        Golden.Matches("entry-4-leaderless", EntryCodec.ComposeEntry(default, 1, encoded));
+        var encoded = EntryCodec.EncodeTransactionWithFormat(minFormat: 4, define);
+        Golden.Matches("entry-4-leaderless", EntryCodec.ComposeEntryForVersion(4, default, 1, [encoded]));
         Assert.True(EntryCodec.ReadTransactions(Golden.Read("entry-4-leaderless")).Next(out var read));
         Assert.Equal("carts", Text(((Operation.Put)read.Transaction!.Then.Single()).Key));
     }
@@ -236,14 +234,6 @@ public sealed class TransactionCodecTests
                 },
                 iter: 2_000
             );
-
-    [Fact]
-    public void An_entry_of_single_commands_alone_is_written_for_older_versions_too()
-    {
-        Assert.Equal(1, EntryCodec.ReadHeader(Entry(5, Put("a"), Delete("b"), DeleteRange("a", "b"))).Format);
-        var enveloped = EntryCodec.EncodeInEnvelope(null, [], EntryCodec.EncodeTransaction(Put("a")));
-        Assert.Equal(2, EntryCodec.ReadHeader(EntryOf(5, EntryCodec.EncodeTransaction(Put("a")), enveloped)).Format);
-    }
 
     [Fact]
     public void Later_feature_is_not_read_in_format_1()
@@ -415,7 +405,8 @@ public sealed class TransactionCodecTests
     }
 
     private static byte[] Whole() =>
-        EntryOf(
+        EntryOfFormat(
+            2,
             1_700_000_000_123_456,
             EntryCodec.EncodeTransaction(OneOfEach),
             EntryCodec.EncodeInEnvelope(Terms, Fences, EntryCodec.EncodeTransaction(Locking)),

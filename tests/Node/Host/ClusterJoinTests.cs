@@ -1,4 +1,7 @@
 using System.Collections.Immutable;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Host;
@@ -96,6 +99,29 @@ public sealed class ClusterJoinTests
 
         Assert.Equal(name == "raft", wasAsked);
         Assert.Contains(reason, fault!.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Node_does_not_ask_a_cluster_below_the_floor_to_add_it()
+    {
+        // A leader of this release lists no members below the floor, so a plain server stands for an older one.
+        List<string> requests = [];
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().UseUrls(_members[0].Url.ToString());
+        await using var older = builder.Build();
+        older.Run(http =>
+        {
+            requests.Add(http.Request.Method);
+            return http.Response.WriteAsync(
+                """{"cluster":"raft","clusterId":"0000000000000007","epoch":1,"members":[],"stateVersion":9}"""
+            );
+        });
+        await older.StartAsync(TestContext.Current.CancellationToken);
+
+        var fault = await JoinAsync(options => options);
+
+        Assert.Equal(["GET"], requests);
+        Assert.Contains("the cluster has state version 9", fault!.Message, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -40,23 +40,6 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     /// <summary>The value of <see cref="IsRoleImplicit"/> in a row without it. Only etcd's API stores a salt.</summary>
     private bool IsRoleImplicitByDefault => Right == Right.Monitor && Password is not null;
 
-    /// <summary>
-    /// The oldest entry format whose readers understand it, which is that of the newest feature that it uses. It must
-    /// not be stored before all members have that format: an older node exits when it reads a role that it does not
-    /// know.
-    /// </summary>
-    public byte Format =>
-        this switch
-        {
-            { Right: Right.Replica } => EntryFormats.OfReplicaTokens,
-            _ when IsRoleImplicit != IsRoleImplicitByDefault => EntryFormats.OfImplicitRoles,
-            { Limits.IsEmpty: false } or { Without: not Capability.None } => EntryFormats.OfCallerLimits,
-            { Expires: not null } => EntryFormats.OfTokenExpiry,
-            { Roles.IsEmpty: false } or { Password: not null } => EntryFormats.OfRoles,
-            { Right: Right.Site } => EntryFormats.OfSharedTables,
-            _ => EntryFormats.OfTransactions,
-        };
-
     /// <summary>Finds a token; null when there is none.</summary>
     public static TokenRow? Find(IRowReader rows, string name) =>
         name.Length > 0

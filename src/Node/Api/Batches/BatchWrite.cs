@@ -312,7 +312,7 @@ internal static class BatchWrite
             return _undecided;
         }
 
-        if (KeyOf(request, item) is { } key && rows.FindReplay(key, request.Node.Consensus.StateVersion) is { } stored)
+        if (KeyOf(request, item) is { } key && rows.FindReplay(key) is { } stored)
         {
             return new Decision(later with { Outcome = stored }, Rejection: null);
         }

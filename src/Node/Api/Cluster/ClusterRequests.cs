@@ -55,7 +55,7 @@ internal static class ClusterRequests
         LeaderPath.RunAsync(
             request,
             async (request, cancellation) =>
-                change is null ? new Result.MembersListed(Members(request.Node), IsAdded: false)
+                change is null ? List(request.Node)
                 // The members may have changed while the request waited for a leader.
                 : CheckRight(request, change) is { } forbidden ? new Result.Declined(forbidden)
                 : ResultOf(request.Node, change, await request.Node.Consensus.ChangeMembersAsync(change, cancellation)),
@@ -63,6 +63,10 @@ internal static class ClusterRequests
             // A retry of a change whose outcome is unknown might apply it twice.
             isIdempotent: false
         );
+
+    // A leader is below the floor only for a moment, and a joining node would take its cluster for too old.
+    private static Result.MembersListed? List(NodeServices node) =>
+        node.Consensus.StateVersion < EntryFormats.Floor ? null : new(Members(node), IsAdded: false);
 
     /// <summary>
     /// The result of a change. Its outcome is about the list of members alone: a removal that waits for partitions to
@@ -85,11 +89,6 @@ internal static class ClusterRequests
                         Detail = $"{waiting.Detail}; {change.Id} was not removed",
                     }
                 );
-            case MembershipResponse.Rejected { Reason: MembershipRejection.MembersTooOld }
-                when change is MemberChange.Raise or MemberChange.Alter { Priority: not null }:
-                // The state version can't be raised until an operator has upgraded the older members, so a client's
-                // retries would only delay this error.
-                return new Result.Declined(ProblemOf(response) with { Retryable = false });
             case MembershipResponse.Rejected { Reason: MembershipRejection.TooManyMembers }
                 when change is MemberChange.Add { IsReplica: true }:
                 // Other replicas come and go, so this one waits for a place.
@@ -99,32 +98,24 @@ internal static class ClusterRequests
         }
     }
 
-    /// <summary>Warns if the promotion that an addition names may not take effect for its learner.</summary>
+    /// <summary>Warns if the promotion that an operator names does not take effect for an existing learner.</summary>
     private static string? PromotionWarning(MemberChange change, MembershipResponse.Done done)
     {
         if (
-            change is not MemberChange.Add { Id: var id } add
+            change is not MemberChange.Add { IsPromotionAssigned: true, Id: var id } add
             || done.Now.Configuration.Find(id) is not { IsVoter: false } learner
+            || add.Promotion == learner.Promotion
         )
         {
             return null;
         }
 
-        var advice = $"If it stays a learner, run 'raftctl member promote {id}'";
-        return (add, learner) switch
-        {
-            // The request names no promotion.
-            ({ IsPromotionAssigned: false, IsPromotionAmbiguous: false }, _) => null,
-            _ when add.Promotion != learner.Promotion => $"{id} is already a member, and keeps its promotion. "
-                + (add.Promotion is Promotion.Auto ? advice : $"To change that, use PATCH /v1/members/{id}"),
-            // The node's own option can overrule only an "auto" that is not stored as assigned.
-            (_, { Promotion: not Promotion.Auto } or { IsPromotionAssigned: true }) => null,
-            ({ IsPromotionAmbiguous: true }, _) =>
-                $"the option --promote of {id} decides, because this request has no User-Agent, like those of "
-                    + $"raftctl before 0.7.0. {advice}",
-            // The state version is too old to store that it was assigned.
-            _ => $"until the upgrade is finished, the option --promote of {id} overrules this promotion. {advice}",
-        };
+        return $"{id} is already a member, and keeps its promotion. "
+            + (
+                add.Promotion is Promotion.Auto
+                    ? $"If it stays a learner, run 'raftctl member promote {id}'"
+                    : $"To change that, use PATCH /v1/members/{id}"
+            );
     }
 
     public static MembersBody Members(NodeServices node)
@@ -160,10 +151,7 @@ internal static class ClusterRequests
             )
             {
                 Retryable =
-                    rejected.Reason
-                        is MembershipRejection.ChangeInProgress
-                            or MembershipRejection.LearnerBehind
-                            or MembershipRejection.MembersTooOld,
+                    rejected.Reason is MembershipRejection.ChangeInProgress or MembershipRejection.LearnerBehind,
             },
             MembershipResponse.Unknown unknown => new Problem(
                 ProblemCode.CommitTimeout,

@@ -142,7 +142,8 @@ internal static class MemberInput
 
         addition = new MemberChange.Add(new Member(id, url, peer), promotion ?? Promotion.Auto)
         {
-            IsPromotionAssigned = promotion is not null,
+            // Only a joining node sends nodeZone. Its promotion is its own option, which an operator's overrules.
+            IsPromotionAssigned = promotion is not null && zone is null,
             IsReplica = replica == "true",
             Zone = zone is "" ? null : zone,
         };

@@ -13,7 +13,7 @@ internal sealed record RedundancyReport(Redundancy Verdict, (string Id, string? 
 
 /// <summary>
 /// Collects the facts for <see cref="Redundancy"/>, on any node: the members and the layouts from its own log, and each
-/// member's state from that member. It reads only what nodes of earlier releases report too, or does without it.
+/// member's state from that member.
 /// </summary>
 internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
 {

@@ -12,6 +12,11 @@ internal abstract class RoutedWrite : ForwardedProposal
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Result> RunAsync(RequestContext request, Deadline deadline)
     {
+        if (await FloorWait.RunAsync(request, deadline) is { } why)
+        {
+            return new Result.Rejected(FloorWait.Rejection(why));
+        }
+
         Result? result = null;
         for (var tries = 0; result is null; tries++)
         {

@@ -130,12 +130,7 @@ internal static partial class AddressAnnouncer
         while (Members().Any(member => member.Id == options.Node && member.Zone != options.Zone))
         {
             // The other members announce theirs at the same moment, and only one change runs at a time.
-            var isDue =
-                Members().Any(member => member.IsReplica)
-                || (
-                    options.ReplaceDeadVoters is not null
-                    && consensus.Status.StateVersion >= EntryFormats.OfOutgoingVoters
-                );
+            var isDue = Members().Any(member => member.IsReplica) || options.ReplaceDeadVoters is not null;
             if (isDue)
             {
                 _ = await client.SetZoneAsync((await consensus.WaitForLeaderAsync(stop)).Url, options, stop);

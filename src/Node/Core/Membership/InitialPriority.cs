@@ -13,7 +13,7 @@ internal static partial class InitialPriority
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(30);
 
-    /// <summary>Retries until the priority is set, for example while a member runs an earlier release.</summary>
+    /// <summary>Retries until the priority is set.</summary>
     public static async Task SetAsync(
         NodeOptions options,
         IClusterStatus consensus,
@@ -22,7 +22,6 @@ internal static partial class InitialPriority
         CancellationToken stop
     )
     {
-        // The default is never stored, because that would raise the state version.
         if (options.Priority == ConfiguredMember.DefaultPriority)
         {
             return;

@@ -35,7 +35,7 @@ internal sealed record MembersBody(
     public ConfigurationAt ToConfiguration()
     {
         // The history id is the cluster id XOR the nonce, a random number drawn at the cluster's creation, so another
-        // XOR recovers the nonce. An older node sends no history id, which gives the nonce 0.
+        // XOR recovers the nonce.
         var nonce = (Parse(HistoryId) ^ Id) ?? 0;
         var members = Members.Select(member => member.ToMember());
         return new ConfigurationAt(Index, Term, new ClusterConfiguration(members, StateVersion) { Nonce = nonce });

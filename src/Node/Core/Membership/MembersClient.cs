@@ -63,9 +63,8 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
                 options is { Replica: false, Promote: Promotion.Auto }
                     ? null
                     : MemberWords.Of(options.Replica ? Promotion.Never : options.Promote),
-                // Earlier releases reject these two fields.
                 Replica: options.Replica ? true : null,
-                NodeZone: options.Replica ? options.Zone : null
+                NodeZone: (options.Replica ? options.Zone : null) ?? ""
             ),
             token
         );
@@ -133,17 +132,14 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
     }
 
     /// <summary>Changes this node's addresses in the membership.</summary>
-    public async Task<MembersReply> MoveAsync(Uri url, NodeOptions options, CancellationToken token)
-    {
-        var target = $"/v1/members/{options.Node}";
-        var body = new JoinBody(Id: null, Addresses.Format(options.Http), options.Peer.ToString(), Promote: null);
-        var reply = await SendAsync(HttpMethod.Patch, url, target, body with { Self = true }, token);
-
-        // Earlier releases reject that field.
-        return reply is MembersReply.Rejected { Code: "malformed" }
-            ? await SendAsync(HttpMethod.Patch, url, target, body, token)
-            : reply;
-    }
+    public Task<MembersReply> MoveAsync(Uri url, NodeOptions options, CancellationToken token) =>
+        SendAsync(
+            HttpMethod.Patch,
+            url,
+            $"/v1/members/{options.Node}",
+            new JoinBody(Id: null, Addresses.Format(options.Http), options.Peer.ToString(), Promote: null, Self: true),
+            token
+        );
 
     public Task<MembersReply> SetPriorityAsync(Uri url, NodeOptions options, CancellationToken token) =>
         SendAsync(
@@ -208,7 +204,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             security.Authorize(request);
             if (body is { Id: not null, Promote: null })
             {
-                // Otherwise this is the request of an earlier raftctl's 'member replace', whose member is not a spare.
+                // Without this header, a leader of 0.8.0 never takes the new member for a spare.
                 request.Headers.UserAgent.ParseAdd("raftcluster-node");
             }
 

@@ -197,18 +197,6 @@ internal static class LeaderlessDefinition
         };
     }
 
-    /// <summary>
-    /// The oldest entry format whose readers understand all these settings. The newest feature decides.
-    /// </summary>
-    public static byte FormatOf(LeaderlessSettings? settings) =>
-        settings switch
-        {
-            { Partitions: > 0 } => EntryFormats.OfPlacement,
-            { TtlMs: > 0 } => EntryFormats.OfDefaultTtl,
-            { W: LeaderlessSettings.All } or { R: LeaderlessSettings.All } => EntryFormats.OfAllReplicas,
-            _ => EntryFormats.OfLeaderless,
-        };
-
     private static ValidationError? ReadTtl(JsonElement json, out long milliseconds)
     {
         // 0 means no expiry, and null an invalid value.

@@ -29,24 +29,6 @@ internal static class ChangeMembers
             return;
         }
 
-        // A joining node sends its own option, and raftctl up to 0.6.0 omits or spells out the default. Only the form
-        // of their requests tells them from an operator's choice, which overrules the node's.
-        if (
-            call.Request.Headers.UserAgent.Count == 0
-            && (
-                addition is not { Promotion: Promotion.Auto, IsPromotionAssigned: true }
-                || body.AsSpan().EndsWith(""","promote":"auto"}"""u8)
-            )
-        )
-        {
-            addition = addition! with
-            {
-                IsPromotionAssigned = false,
-                IsVoteExpected = addition!.Promotion == Promotion.Auto,
-                IsPromotionAmbiguous = addition.IsPromotionAssigned,
-            };
-        }
-
         await ClusterRequests.ChangeMembersAsync(call, addition, body);
     }
 

@@ -34,7 +34,7 @@ internal sealed record ClusterBody(
     [Described("The version of the product that this node runs.")] string Version,
     [Described("When the node's process started.")] DateTimeOffset Started,
     [Described("The node's process id on its host.")] int Pid,
-    [Described("The newest entry format that the cluster uses: all members can apply it.")] int StateVersion,
+    [Described("The entry format that the cluster uses.")] int StateVersion,
     [Described("The newest entry format that this node can apply.")] int OwnStateVersion,
     [Described("Whether this node starts elections automatically.", Words = typeof(FailoverMode))] string Failover,
     [Described("Whether this node avoids leadership, for maintenance.")] bool Drained,

@@ -67,7 +67,7 @@ internal static class ClusterRedundancy
     }
 
     /// <summary>A read replica's token may not allow it to query the members itself.</summary>
-    /// <returns>Null if there is no leader that responds, or it is of an earlier release.</returns>
+    /// <returns>Null if there is no leader that responds.</returns>
     private static async Task<RedundancyBody?> AskLeaderAsync(Call call)
     {
         if (call.Api.Consensus.Leadership.Leader is not { } leader)

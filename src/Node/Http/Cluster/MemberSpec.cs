@@ -33,7 +33,7 @@ internal static class MemberSpec
                     "How the learner is promoted to a voter. By default, its node's --promote decides."
                 ),
                 Optional("role", Words("learner")),
-                Optional("replica", Bool, "A node with --replica sends true. It needs state version 8."),
+                Optional("replica", Bool, "A node with --replica sends true."),
                 Optional("nodeZone", Text, NodeZone)
             )
             .Closed()
@@ -58,8 +58,7 @@ internal static class MemberSpec
                 Optional(
                     "priority",
                     Int.AtLeast(0),
-                    "The leadership priority, up to 1000. The healthy voter with the "
-                        + "highest priority leads. It needs state version 7."
+                    "The leadership priority, up to 1000. The healthy voter with the " + "highest priority leads."
                 ),
                 Optional(
                     "zone",

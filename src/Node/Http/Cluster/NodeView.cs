@@ -45,8 +45,7 @@ internal static class NodeView
             );
         }
 
-        // An older state version can't record the grant that would lift this.
-        if (call.Caller is { IsRoleImplicit: true } user && Writable.At(call.Api.Consensus.StateVersion).ImplicitRoles)
+        if (call.Caller is { IsRoleImplicit: true } user)
         {
             var detail =
                 $"the user '{user.Name}' was granted no role: grant it the role monitor to let it read the log";
@@ -83,7 +82,7 @@ internal static class NodeView
         return new(
             options.Node,
             Product.Version,
-            ProtocolRange.Newest,
+            Consensus.Transport.Frame.Protocol,
             RuntimeInformation.FrameworkDescription,
             RuntimeInformation.OSDescription,
             Environment.ProcessorCount,

@@ -95,10 +95,6 @@ internal static class ReadTop
         {
             return Missing("it does not respond in time");
         }
-        catch (HttpRequestException old) when (old.StatusCode == HttpStatusCode.NotFound)
-        {
-            return Missing("it runs a release before 0.6.0");
-        }
         catch (Exception failed)
             when (failed
                     is HttpRequestException

@@ -158,13 +158,6 @@ internal sealed partial class Forwarder
         // The other node no longer leads, so the request may be sent to another.
         if (response.Headers.Contains(HeaderNames.ForwardRejected))
         {
-            // Up to 0.7.0, a leader also refuses a request that it has begun, such as one that waits for a lock.
-            var mayHaveBegun = !response.Headers.Contains(HeaderNames.Attempt);
-            if (mayHaveBegun && call.MayChange && (call.IsIdempotent || call.HasSteps))
-            {
-                call.RecordStep();
-            }
-
             return Forwarded.NothingDone;
         }
 

@@ -105,6 +105,7 @@ internal sealed class Health(
         [
             new("running", IsStopping ? "the node is shutting down" : null),
             new("leader", noLeader),
+            .. consensus.FloorProblem is { } tooOld ? [new("version", tooOld)] : Array.Empty<Check>(),
             new("rebuilt", WhyNotRebuilt(status)),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
             new("applied", notApplied ?? (hasLimit ? null : stale)),

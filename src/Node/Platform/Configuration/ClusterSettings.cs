@@ -29,8 +29,8 @@ internal static class ClusterSettings
 
     /// <summary>Options that affect only a node's own pace, or its own clients.</summary>
     private static readonly string[] _harmless = (
-        "state-version snapshot- keep-log scrub-interval sweep-rate compare- move-rate feed- wait etcd-wait "
-        + "etcd-version etcd-metrics allow-origin omit-cache-headers"
+        "snapshot- keep-log scrub-interval sweep-rate compare- move-rate feed- wait etcd-wait "
+        + "etcd-version etcd-metrics allow-origin"
     ).Split(' ');
 
     private static IEnumerable<OptionAttribute> Compared =>

@@ -45,7 +45,7 @@ internal static class NodeHelp
         ("Who leads", "election-timeout heartbeat-interval failover priority max-clock-skew accept-history-time"),
         (
             "Requests",
-            "max- http-hosts allow-origin omit-cache-headers issuer-allow webhook-allow wait shutdown-delay "
+            "max- http-hosts allow-origin issuer-allow webhook-allow wait shutdown-delay "
                 + "idempotency- protect-columns unique-ids"
         ),
         ("Log and snapshots", "snapshot- keep-log rebuild scrub-interval restart-after-damage"),
@@ -53,9 +53,9 @@ internal static class NodeHelp
         ("Change feed", "feed-"),
         ("Backups", "backup- s3- archive-every"),
         ("Logs, audit, traces", "log- audit- otlp- trace-sample"),
-        ("Starting and upgrading", "state-version exit-with-parent"),
+        ("Starting", "exit-with-parent"),
         ("Clients of etcd", "etcd-"),
-        ("Sites", "site site- strict-homes strict-takeover trust-first-site skip-replaced-events"),
+        ("Sites", "site site- strict-homes strict-takeover skip-replaced-events"),
         ("Leaderless tables", "compare- zone weight move-rate"),
     ];
 

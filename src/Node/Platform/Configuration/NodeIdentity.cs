@@ -5,7 +5,6 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
@@ -41,14 +40,6 @@ public sealed record NodeIdentity
     /// </summary>
     public required ImmutableArray<string> Members { get; init; }
 
-    /// <summary>
-    /// The newest state version of the release that made the folder. A new cluster does not exceed it by itself while a
-    /// member has yet to start, so that it can be rolled back to that release. Null if the node has joined an existing
-    /// cluster, or if a release before 0.4.0 made the folder.
-    /// </summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public int? MadeWith { get; init; }
-
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Replica { get; init; }
 
@@ -68,7 +59,6 @@ public sealed record NodeIdentity
             Http = Addresses.Format(options.Http),
             Peer = options.Peer.ToString(),
             Members = [.. options.Members.Select(Addresses.Format)],
-            MadeWith = EntryCodec.Format,
             Replica = options.Replica,
         };
 

@@ -137,12 +137,6 @@ public sealed partial record NodeOptions
     public bool StrictTakeover { get; init; }
 
     [SwitchOption(
-        "trust-first-site",
-        "let a session skip a lost site that the first of the table's sites does not list"
-    )]
-    public bool TrustFirstSite { get; init; }
-
-    [SwitchOption(
         "skip-replaced-events",
         "if this cluster takes the name of a lost site, its subscriptions skip the earlier writes of that site"
     )]
@@ -220,12 +214,4 @@ public sealed partial record NodeOptions
         "this node's initial priority: the healthy voter with the highest one leads"
     )]
     public int Priority { get; init; } = ConfiguredMember.DefaultPriority;
-
-    [NumberOption(
-        "state-version",
-        ConsensusOptions.FirstVersion,
-        EntryCodec.Format,
-        "the newest log format that this node offers; a lower one keeps a new or upgraded cluster on that older format"
-    )]
-    public int StateVersion { get; init; } = EntryCodec.Format;
 }

@@ -77,9 +77,6 @@ public sealed partial record NodeOptions
     )]
     public ImmutableArray<string> AllowedOrigins { get; init; } = [];
 
-    [SwitchOption("omit-cache-headers", "send no Cache-Control with rows, so that a proxy may cache and compress them")]
-    public bool OmitsCacheHeaders { get; init; }
-
     [CustomOption(
         "webhook-allow",
         "HOSTS",

@@ -74,7 +74,7 @@ internal sealed class ItemIndex
     }
 
     /// <summary>
-    /// Whether the column had one item in two spellings, such as 1.0 and 1, as a row in the form of version 0.2.0 may.
+    /// Whether the column had one item in two spellings, such as 1.0 and 1, as a row without branches may.
     /// Their writes are united.
     /// </summary>
     public bool HasUnitedSpellings { get; }

@@ -11,7 +11,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// plain value, <see cref="Sum"/> for a counter, and <see cref="Collection"/> for a set or a map.
 /// </summary>
 /// <remarks>
-/// The <c>Merge</c> and <c>Write</c> methods here serve only rows in the older form of version 0.2.0, which has one
+/// The <c>Merge</c> and <c>Write</c> methods here serve only rows in the older form, which has one
 /// state for each column. Newer rows have a <see cref="Branch"/> for each concurrent write, with its own columns.
 /// A stamp identifies a write by its time and its writer's id (origin). A replica's version vector tells which stamps
 /// it has seen.

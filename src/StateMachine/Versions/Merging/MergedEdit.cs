@@ -313,7 +313,7 @@ public sealed partial class MergedEdit
         }
     }
 
-    /// <summary>Prepares the columns for the older form without branches, which version 0.2.0 reads.</summary>
+    /// <summary>Prepares the columns for the older form without branches.</summary>
     private void ConvertToUnbranched()
     {
         // The older form does not store how many decimal places a sum shows.

@@ -5,8 +5,8 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-// A MergedRow is a row whose concurrent writes are merged column by column. This part has its older form, which version
-// 0.2.0 reads and writes. The newer form keeps a branch (a set of columns) for each concurrent write. The older one has
+// A MergedRow is a row whose concurrent writes are merged column by column. This part has its older form, which stored
+// rows and their history may have. The newer form keeps a branch (a set of columns) for each concurrent write. The older one has
 // a single set, Columns, which it keeps even when it is deleted, because a concurrent update may revive the row.
 //
 // Seen is the row's version vector, and Last the stamp of its latest write or delete. Writes are the stamps of the
@@ -20,7 +20,7 @@ public sealed partial class MergedRow
     >.Empty;
 
     /// <summary>
-    /// Replaces the complete row, in the older form. This serves log entries of version 0.2.0, and rows that existed
+    /// Replaces the complete row, in the older form. This serves log entries without branches, and rows that existed
     /// before their table was shared, because those must produce the same bytes on every version. All other writes use
     /// <see cref="MergedEdit"/>.
     /// </summary>

@@ -19,7 +19,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <para>
 /// A row has one of two forms. With branches, it stores those and its <c>Sums</c>, and derives <c>Columns</c>,
 /// <c>Writes</c> and <c>Head</c> from them. The older form (<c>MergedRow.Unbranched.cs</c>) is the reverse: it stores
-/// those three, and derives branches and sums. A row keeps that form as long as a reader may run version 0.2.0.
+/// those three, and derives branches and sums. A row keeps that form until its next write.
 /// </para>
 /// </remarks>
 public sealed partial class MergedRow

@@ -77,7 +77,7 @@ public static class SumParts
         return hasScaleAlready ? sum : sum.WithScale(scale, stamp);
     }
 
-    /// <summary>Returns a copy without the scale, for the older form of rows that version 0.2.0 reads.</summary>
+    /// <summary>Returns a copy without the scale, for the older form of rows without branches.</summary>
     internal static Sum WithoutScale(this Sum sum) => new(sum.Parts.Remove(ScaleKey));
 
     /// <summary>Merges two sums, keeping the newest of each part.</summary>

@@ -66,33 +66,6 @@ public sealed class PriorityTests
         );
     }
 
-    [Fact]
-    public async Task Priority_raises_the_state_version_once_all_members_can_read_it()
-    {
-        var old = "n3";
-        await using var cluster = await TestCluster.StartAsync(
-            3,
-            options => options.Self.Id == old ? options with { StateVersion = 6 } : options
-        );
-        var change = new MemberChange.Alter("n1") { Priority = 200 };
-
-        var response = await (await cluster.LeaderAsync(Cancellation)).ChangeMembersAsync(change, Cancellation);
-        Assert.Equal(MembershipRejection.MembersTooOld, Assert.IsType<MembershipResponse.Rejected>(response).Reason);
-
-        old = "";
-        await cluster.StopAsync("n3");
-        await cluster.StartAsync("n3");
-        await Eventually.HoldsAsync(
-            "the leader knows all versions",
-            () =>
-                cluster.Nodes.Any(node =>
-                    node.Status.Role == Role.Leader && node.Status.Members.All(member => member.StateVersion > 6)
-                )
-        );
-        var changed = (await cluster.ChangeAsync(change, Cancellation)).Configuration;
-        Assert.Equal((7, 200), (changed.StateVersion, changed.Find("n1")!.Priority));
-    }
-
     private static ConsensusOptions Quick(ConsensusOptions options) =>
         options with
         {

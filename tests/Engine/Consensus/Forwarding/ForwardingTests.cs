@@ -42,7 +42,6 @@ public sealed class ForwardingTests
     {
         await using var cluster = await TestCluster.StartAsync(1);
         var leader = await cluster.LeaderAsync(Cancellation);
-        Assert.Null(await leader.AllowAsync(EntryFormats.OfAttemptTags, Cancellation));
         await cluster.JoinAsync("n2", Promotion.Never, Cancellation);
         await cluster["n2"].WaitForAppliedAsync(leader.Status.LastIndex, Cancellation);
         using var watch = cluster["n2"].WatchAttempt(leader.LedTerm, timeLeft: null, firstPart: 0, parts: 2)!;
@@ -62,13 +61,12 @@ public sealed class ForwardingTests
     }
 
     [Theory]
-    [InlineData(9, 2, 2, true)]
-    [InlineData(9, 2, 1, false)] // Its term goes on.
-    [InlineData(9, 3, 2, false)] // A snapshot has hidden an entry.
-    [InlineData(8, 2, 2, false)] // The leader tags nothing.
-    public void Attempt_is_discarded_only_if_its_whole_term_was_seen(int version, long index, long term, bool isKnown)
+    [InlineData(2, 2, true)]
+    [InlineData(2, 1, false)] // Its term goes on.
+    [InlineData(3, 2, false)] // A snapshot has hidden an entry.
+    public void Attempt_is_discarded_only_if_its_whole_term_was_seen(long index, long term, bool isKnown)
     {
-        var tracker = new AttemptTracker(() => 1, _ => version, TimeProvider.System);
+        var tracker = new AttemptTracker(() => 1, TimeProvider.System);
         tracker.OnApplied(new LogEntry(1, 1, LogEntryKind.Empty, default), []);
         using var watch = tracker.Begin(term: 1, timeLeft: null, firstPart: 0, parts: 1);
 
@@ -87,26 +85,6 @@ public sealed class ForwardingTests
         var link = leader.Core.Peers.Find(follower.Status.Self.Id)!.Link!;
         var answers = await link.ProposeAsync([new([Put("a")], TimeSpan.FromSeconds(10))], Cancellation);
         Assert.IsType<Proposal.NotLeader>(Assert.Single(Assert.Single(answers)!));
-    }
-
-    [Fact]
-    public async Task A_leader_of_the_version_before_gets_the_request_itself()
-    {
-        await using var cluster = TestCluster.Make(3);
-        await cluster.StartAsync("n1", with: options => options with { Protocols = new ProtocolRange(4, 4) });
-        await cluster.StartAsync("n2");
-        await cluster.StartAsync("n3");
-        await cluster.LeaderAsync(Cancellation);
-        Assert.Null(
-            await cluster["n2"]
-                .ProposeToAsync(
-                    cluster["n1"].Status.Self,
-                    [Put("a")],
-                    TimeSpan.FromSeconds(10),
-                    authorizedAt: long.MaxValue,
-                    Cancellation
-                )
-        );
     }
 
     [Fact]

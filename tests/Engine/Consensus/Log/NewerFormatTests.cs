@@ -51,7 +51,7 @@ public sealed class NewerFormatTests : IDisposable
     }
 
     [Theory]
-    [InlineData(8, 2, "has format version 2: a newer version wrote it")]
+    [InlineData(8, 99, "has state version 99: a newer version wrote it")]
     [InlineData(36, 9, "has a configuration of format 9 at index 1: a newer version wrote it")]
     public async Task A_newer_configuration_is_left_alone(int at, byte newer, string why)
     {

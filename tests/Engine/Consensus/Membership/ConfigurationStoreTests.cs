@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Consensus.Log;
 using RaftCluster.Tests.Consensus.Log.Simulation;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
@@ -24,7 +25,7 @@ public sealed class ConfigurationStoreTests
     ];
 
     [Fact]
-    public void The_format_of_an_entry_is_as_ever()
+    public void Entries_of_formats_1_and_2_are_read()
     {
         var members = Members.Of(3);
         var configuration = new ClusterConfiguration([
@@ -32,8 +33,7 @@ public sealed class ConfigurationStoreTests
             new(members[1], MemberRole.Learner, Promotion.Manual),
             new(members[2], MemberRole.Learner, Promotion.Never),
         ]);
-        var bytes = ConfigurationCodec.Encode(configuration.WithStateVersion(stateVersion: 3));
-        Golden.Matches("configuration-2", bytes);
+        var bytes = Golden.Read("configuration-2");
         Assert.Equal(configuration.WithStateVersion(stateVersion: 3), ConfigurationCodec.Decode(bytes));
 
         // Format 1 had no state version.
@@ -41,17 +41,15 @@ public sealed class ConfigurationStoreTests
     }
 
     [Fact]
-    public void Priorities_are_stored_in_format_5()
+    public void Priorities_are_read_from_format_5()
     {
         var initial = ClusterConfiguration.Initial(Members.Of(3)).WithStateVersion(stateVersion: 7);
         var configuration = initial
             .With(initial.Members[0] with { AssignedPriority = 1000 })
             .With(initial.Members[1] with { AssignedPriority = 0 });
 
-        var bytes = ConfigurationCodec.Encode(configuration);
-
-        Golden.Matches("configuration-5", bytes);
-        Assert.Equal(configuration, ConfigurationCodec.Decode(bytes));
+        Assert.Equal(configuration, ConfigurationCodec.Decode(Golden.Read("configuration-5")));
+        Assert.Equal(configuration, ConfigurationCodec.Decode(ConfigurationCodec.Encode(configuration)));
     }
 
     [Fact]
@@ -61,7 +59,37 @@ public sealed class ConfigurationStoreTests
         var store = Open(disk);
         store.Initialize(ConfigurationAt.Initial(Members.Of(2)));
         store.StorePending(Of(12, 3, 3));
-        Golden.Matches("configuration-file-2", disk.BytesOf($"{Folder}/{ConfigurationStore.FileName}"));
+        var bytes = disk.BytesOf($"{Folder}/{ConfigurationStore.FileName}");
+
+        Golden.Matches("configuration-file-7", bytes);
+        Assert.Equal(ConfigurationFile.Decode(bytes), ConfigurationFile.Decode(Golden.Read("configuration-file-2")));
+    }
+
+    [Theory]
+    [InlineData(EntryFormats.Floor, 1)]
+    [InlineData(EntryCodec.Format, EntryCodec.Format)]
+    public void File_names_a_version_above_the_floor_before_its_entry_is_in_the_log(int stateVersion, int fileVersion)
+    {
+        var disk = new SimulatedDisk();
+        var store = Open(disk);
+        var initial = ConfigurationAt.Initial(Members.Of(2));
+        store.Initialize(initial);
+
+        store.StorePending(new(12, 3, initial.Configuration.WithStateVersion(stateVersion)));
+
+        Assert.Equal(fileVersion, BitConverter.ToInt32(disk.BytesOf($"{Folder}/{ConfigurationStore.FileName}"), 8));
+        Assert.Equal(stateVersion, Open(disk).Last!.Configuration.StateVersion);
+    }
+
+    [Fact]
+    public void File_of_a_later_state_version_is_refused_and_not_called_corrupt()
+    {
+        var disk = new SimulatedDisk();
+        var later = ClusterConfiguration.Initial(Members.Of(2)).WithStateVersion(EntryCodec.Format + 1);
+        disk.CreateFolder(Folder);
+        ConfigurationStore.Replace(disk, Folder, new(12, 3, later));
+
+        Assert.Throws<NewerFormatException>(() => Open(disk));
     }
 
     [Fact]

@@ -2,6 +2,7 @@ using System.Net;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Members;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Consensus.Membership;
 
@@ -24,7 +25,7 @@ public sealed class MembershipRulesTests
             { "n1! n2", "add n2 @9", "MemberExists" },
             { "n1! n2", "add n3 @2", "AddressTaken" },
             { "n1! n2 n3, pending", "add n4", "ChangeInProgress" },
-            { "n1!", "add r2", "MembersTooOld" },
+            { "n1!", "add r2", "n1, r2 (learner)" },
             { "n1! r2l", "add r2", "nothing" },
             { "n1! r2l", "add r3 @1", "AddressTaken" },
             { "n1! r2l", "add r3 @2", "ChangeInProgress" },
@@ -136,24 +137,6 @@ public sealed class MembershipRulesTests
     }
 
     [Fact]
-    public void Names_wait_until_all_can_read_them()
-    {
-        var view = View("n1! n2 n3") with { SupportsDnsNames = id => id != "n3" };
-        var move = new MemberChange.Alter("n2") { Peer = new PeerAddress("n2.raft", 7002) };
-        Assert.Equal(
-            MembershipRejection.MembersTooOld,
-            Assert.IsType<MembershipDecision.Reject>(_rules.Decide(view, move)).Reason
-        );
-
-        // Who has them already can read them, heard of or not; and who moves itself says so by that.
-        var named = Assert
-            .IsType<MembershipDecision.Propose>(_rules.Decide(view with { SupportsDnsNames = _ => true }, move))
-            .Next;
-        Assert.IsType<MembershipDecision.Propose>(_rules.Decide(view with { Current = named }, Change("remove n2")));
-        Assert.IsType<MembershipDecision.Propose>(_rules.Decide(view, move with { Id = "n3" }));
-    }
-
-    [Fact]
     public void Empty_learner_gets_no_vote_however_short_the_log_is()
     {
         var view = View("n1! n2 n3l") with
@@ -199,22 +182,24 @@ public sealed class MembershipRulesTests
     [InlineData("n1! n2l#", false)]
     public void An_upgrade_waits_for_all_but_silent_replicas(string members, bool isRaised)
     {
-        var view = View(members) with { StateVersionOf = id => id == "n1" ? 9 : 8 };
+        var view = View(members) with { StateVersionOf = id => id == "n1" ? EntryCodec.Format : EntryFormats.Floor };
 
-        Assert.Equal(isRaised, _rules.Decide(view, new MemberChange.Raise(9)) is MembershipDecision.Propose);
+        Assert.Equal(
+            isRaised,
+            _rules.Decide(view, new MemberChange.Raise(EntryCodec.Format)) is MembershipDecision.Propose
+        );
     }
 
     [Fact]
-    public void The_first_replica_raises_the_state_version_and_the_format()
+    public void Replica_is_stored_with_its_zone()
     {
         var add = new MemberChange.Add(Named("r2", "2"), Promotion.Never) { IsReplica = true, Zone = "b" };
 
-        var decision = _rules.Decide(View("n1!") with { StateVersionOf = _ => 8 }, add);
+        var decision = _rules.Decide(View("n1!"), add);
 
         var next = Assert.IsType<MembershipDecision.Propose>(decision).Next;
         var bytes = ConfigurationCodec.Encode(next);
-        Assert.Equal(8, next.StateVersion);
-        Assert.Equal([6, 1, 1, (byte)'b'], bytes[^3..].Prepend(bytes[0]));
+        Assert.Equal([1, 1, (byte)'b'], bytes[^3..]);
         Assert.Equal(next, ConfigurationCodec.Decode(bytes));
     }
 
@@ -235,45 +220,44 @@ public sealed class MembershipRulesTests
     }
 
     [Theory]
-    [InlineData(9, true, Promotion.Auto)]
-    [InlineData(9, false, Promotion.Manual)]
-    [InlineData(8, true, Promotion.Manual)]
-    [InlineData(9, true, Promotion.Manual, true)]
-    public void Stated_promotion_holds_where_it_can_be_stored(
-        int version,
+    [InlineData(true, Promotion.Auto)]
+    [InlineData(false, Promotion.Manual)]
+    [InlineData(true, Promotion.Manual, true)]
+    public void Stated_promotion_is_stored_and_holds_against_the_nodes_own(
         bool isStated,
         Promotion expected,
         bool isCorrected = false
     )
     {
         var view = View("n1! n2l");
-        var stored = view.Current.Without("n2").WithStateVersion(version);
+        var stored = view.Current.Without("n2");
 
-        var format = Apply(new MemberChange.Add(Named("n2", "2"), Promotion.Auto) { IsPromotionAssigned = isStated });
-        _ = Apply(new MemberChange.Add(Named("n2", "2"), Promotion.Manual) { IsPromotionAssigned = isCorrected });
+        Apply(new MemberChange.Add(Named("n2", "2"), Promotion.Auto) { IsPromotionAssigned = isStated });
+        Apply(new MemberChange.Add(Named("n2", "2"), Promotion.Manual) { IsPromotionAssigned = isCorrected });
+        Assert.Equal(expected, stored.Find("n2")!.Promotion);
 
-        Assert.Equal((expected, version), (stored.Find("n2")!.Promotion, stored.StateVersion));
-        Assert.Equal((version == 9 && isStated ? 7 : 2, 2), (format, Apply(Change("promote n2"))));
+        Apply(Change("promote n2"));
+        Assert.Equal((true, false), (stored.Find("n2")!.IsVoter, stored.Find("n2")!.IsPromotionAssigned));
 
-        int Apply(MemberChange change)
+        void Apply(MemberChange change)
         {
             var decision = _rules.Decide(view with { Current = stored }, change);
-            var bytes = ConfigurationCodec.Encode((decision as MembershipDecision.Propose)?.Next ?? stored);
-            stored = ConfigurationCodec.Decode(bytes);
-            return bytes[0];
+            stored = ConfigurationCodec.Decode(
+                ConfigurationCodec.Encode((decision as MembershipDecision.Propose)?.Next ?? stored)
+            );
         }
     }
 
     [Theory]
-    [InlineData("n1! n2 n3-", 9, true)]
-    [InlineData("n1! n2 n3#", 9, false)]
-    [InlineData("n1! n2 n3?", 9, false)]
-    [InlineData("n1! n2l#", 9, true)]
-    [InlineData("n1! n2 n3#", 8, true)]
-    [InlineData("n1! n2 n3#", ClusterConfiguration.Undecided, true)]
-    public void Only_a_raise_to_9_needs_all_voters_up(string members, int version, bool isRaised)
+    [InlineData("n1! n2 n3-", EntryCodec.Format, true)]
+    [InlineData("n1! n2 n3#", EntryCodec.Format, false)]
+    [InlineData("n1! n2 n3?", EntryCodec.Format, false)]
+    [InlineData("n1! n2l#", EntryCodec.Format, true)]
+    [InlineData("n1! n2 n3#", EntryFormats.Floor, true)]
+    [InlineData("n1! n2 n3?", EntryFormats.Floor, true)]
+    public void Only_a_raise_above_the_floor_needs_all_voters_up(string members, int version, bool isRaised)
     {
-        var view = View(members) with { StateVersionOf = _ => 9 };
+        var view = View(members) with { StateVersionOf = _ => EntryCodec.Format };
 
         Assert.Equal(isRaised, _rules.Decide(view, new MemberChange.Raise(version)) is MembershipDecision.Propose);
     }

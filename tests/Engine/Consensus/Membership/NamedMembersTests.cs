@@ -55,11 +55,8 @@ public sealed class NamedMembersTests
     }
 
     [Fact]
-    public void A_configuration_with_a_name_has_a_format_of_its_own()
+    public void A_configuration_keeps_the_names_of_its_members()
     {
-        var byAddress = ClusterConfiguration.Initial([TestCluster.NewMember("n1")]);
-        Assert.Equal(2, ConfigurationCodec.Encode(byAddress)[0]);
-
         foreach (
             var named in (Member[])
                 [
@@ -69,7 +66,6 @@ public sealed class NamedMembersTests
         )
         {
             var bytes = ConfigurationCodec.Encode(ClusterConfiguration.Initial([named]));
-            Assert.Equal(3, bytes[0]);
             Assert.Equal(named, ConfigurationCodec.Decode(bytes).Members[0].Member);
             Assert.Equal(named.Peer.ToString(), named.Peer.ToEndPoint().ToString());
         }

@@ -58,27 +58,13 @@ public sealed class ReplacementRulesTests
     }
 
     [Fact]
-    public void Nobody_is_replaced_before_the_upgrade_is_finished()
+    public void Stored_learner_whose_vote_is_expected_is_not_a_spare()
     {
-        var joined = Commit(_three.WithStateVersion(8), new MemberChange.Add(At("n4", 4), Promotion.Auto));
+        var join = new MemberChange.Add(At("n4", 4), Promotion.Auto);
+        var members = _three.With(join.ToLearner() with { IsVoteExpected = true });
 
-        Assert.False(_rules.IsSpare(View(joined), joined.Find("n4")!));
-        Assert.Null(_rules.NextReplacement(View(joined), "n4"));
-    }
-
-    [Theory]
-    [InlineData(Promotion.Auto, true)]
-    [InlineData(Promotion.Auto, false)]
-    [InlineData(Promotion.Never, false)]
-    public void Learner_that_an_older_raftctl_adds_is_not_a_spare(Promotion ofNode, bool joinsFirst)
-    {
-        var join = new MemberChange.Add(At("n4", 4), ofNode);
-        var add = join with { Promotion = Promotion.Auto, IsVoteExpected = true };
-        var members = Commit(joinsFirst ? Commit(_three, join) : _three, add);
-        members = (_rules.Decide(View(members), join) as MembershipDecision.Propose)?.Next ?? members;
-
-        var learner = members.Find("n4")!;
-        Assert.Equal((ofNode, false), (learner.Promotion, _rules.IsSpare(View(members), learner)));
+        Assert.IsType<MembershipDecision.Nothing>(_rules.Decide(View(members), join));
+        Assert.False(_rules.IsSpare(View(members), members.Find("n4")!));
     }
 
     private static Member At(string name, int machine) =>

@@ -6,222 +6,192 @@ using ExitCode = RaftCluster.Node.ExitCode;
 
 namespace RaftCluster.Tests.Consensus.Membership;
 
-/// <summary>
-/// Nodes of two versions, side by side. The older one applies entries of format 1 alone and speaks one protocol; the
-/// newer one those of format 2 too, and one protocol more.
-/// </summary>
+/// <summary>Nodes of this release beside ones that report the state version of an earlier one.</summary>
 public sealed class StateVersionTests
 {
-    private static readonly byte[] OfFormat1 = TestCluster.Put("a", "1");
-    private static readonly byte[] OfFormat2 = EntryCodec.EncodeTransaction(
+    private const int Newest = EntryCodec.Format;
+    private const int Floor = EntryFormats.Floor;
+
+    private static readonly byte[] _put = TestCluster.Put("a", "1");
+    private static readonly byte[] _ofNewest = EntryCodec.EncodeTransactionWithFormat(
+        Newest,
         Transaction.Of(new Operation.Get("kv", "a"u8.ToArray()))
     );
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact, Long]
-    public async Task No_newer_entry_is_proposed_until_every_member_can_apply_it()
+    [Fact]
+    public async Task New_cluster_gets_the_newest_version_and_a_nonce_before_any_write()
     {
         await using var cluster = TestCluster.Make(3);
-        await cluster.StartAsync("n1", with: Older);
-        await cluster.StartAsync("n2", with: Older);
-        await cluster.StartAsync("n3", with: Newer);
-        await DoneAsync(cluster, OfFormat1);
-        await TooNewAsync(cluster);
+        await cluster.StartAsync("n1", with: Current);
+        await cluster.StartAsync("n2", with: Current);
 
-        // One after the other, as in an upgrade; the last one may be a learner.
-        await cluster.ChangeAsync(new MemberChange.Alter("n1") { Role = MemberRole.Learner }, Cancellation);
-        await RestartAsync(cluster, "n2", Newer);
-        await SaidAsync(cluster, "n2", 2);
-        await TooNewAsync(cluster);
-        await RestartAsync(cluster, "n1", Newer);
-        Assert.Equal(1, (await cluster.LeaderAsync(Cancellation)).Status.StateVersion); // Nobody needs more yet.
-        await TakenAsync(cluster);
+        var done = Assert.IsType<Proposal.Done>(await ProposeAsync(cluster, _ofNewest));
 
-        // It stays so over restarts, and without anybody saying it again.
-        await cluster.StopAsync("n2");
-        await cluster.StartAsync("n2", with: Newer);
-        Assert.Equal(2, cluster["n2"].Status.StateVersion);
+        var leader = await cluster.LeaderAsync(Cancellation);
+        Assert.Equal(Newest, leader.StateVersion);
+        Assert.InRange(leader.Status.Configuration, 1, done.Index - 1);
+        Assert.NotEqual(0UL, leader.SessionNonce);
     }
 
-    [Fact, Long]
-    public async Task A_node_can_go_back_before_and_is_told_so_afterwards()
+    [Fact, Essential]
+    public async Task Only_a_finished_upgrade_allows_the_newest_entries()
     {
-        await using var cluster = TestCluster.Make(3);
-        await cluster.StartAsync("n1", with: Older);
-        await cluster.StartAsync("n2", with: Newer);
-        await cluster.StartAsync("n3", with: Newer);
-        await DoneAsync(cluster, OfFormat1);
-        await RestartAsync(cluster, "n3", Older);
-        await RestartAsync(cluster, "n1", Newer);
-        await SaidAsync(cluster, "n3", 1);
-        await TooNewAsync(cluster);
-        await RestartAsync(cluster, "n3", Newer);
-        await TakenAsync(cluster);
-        await cluster["n3"]
-            .WaitForAppliedAsync((await cluster.LeaderAsync(Cancellation)).Status.Configuration, Cancellation);
+        await using var cluster = await OfPreviousReleaseAsync();
+        await RestartAsync(cluster, "n1", Current);
+        await RestartAsync(cluster, "n2", Current);
+        await ReportedAsync(cluster, "n2", Newest);
+        Assert.Contains("n3 supports up to 10", await RejectionOfFinishAsync(cluster), StringComparison.Ordinal);
 
+        await RestartAsync(cluster, "n3", Current);
+        await ReportedAsync(cluster, "n3", Newest);
+        Assert.Equal(new Proposal.TooNew(Newest, Floor), await ProposeAsync(cluster, _ofNewest));
+
+        // The rejected write has not ruled out a rollback.
+        await RestartAsync(cluster, "n3", Previous);
+        await RestartAsync(cluster, "n3", Current);
+        await ReportedAsync(cluster, "n3", Newest);
+        var finished = await cluster.ChangeAsync(new MemberChange.Raise(Newest), Cancellation);
+        Assert.IsType<Proposal.Done>(await ProposeAsync(cluster, _ofNewest));
+
+        await cluster["n3"].WaitForAppliedAsync(finished.Index, Cancellation);
         await cluster.StopAsync("n3");
-        await Assert.ThrowsAsync<OperationCanceledException>(() => cluster.StartAsync("n3", with: Older));
-        var (code, why) = await cluster.LastStop;
-        Assert.Equal(ExitCode.DataFolder, code);
-        Assert.Contains(
-            "the state version of the cluster is 2, but the version that n3 runs supports only state versions up to 1",
-            why,
-            StringComparison.Ordinal
-        );
-        await DoneAsync(cluster, OfFormat2);
+        await Assert.ThrowsAsync<OperationCanceledException>(() => cluster.StartAsync("n3", with: Previous));
+        Assert.Equal(ExitCode.DataFolder, (await cluster.LastStop).Item1);
     }
 
     [Fact, Long]
-    public async Task A_member_that_never_came_up_holds_it_back_until_it_is_removed()
+    public async Task Member_that_never_came_up_holds_the_upgrade_back_until_removed()
     {
         await using var cluster = TestCluster.Make(1);
-        await cluster.StartAsync("n1", with: Older);
+        await cluster.StartAsync("n1", with: Previous);
         await cluster.ChangeAsync(new MemberChange.Add(TestCluster.NewMember("n2"), Promotion.Auto), Cancellation);
-        await RestartAsync(cluster, "n1", Newer);
-        await DoneAsync(cluster, OfFormat1);
-        await TooNewAsync(cluster);
-        Assert.Null(
-            (await cluster.LeaderAsync(Cancellation))
-                .Status.Members.Single(member => member.Member.Id == "n2")
-                .StateVersion
-        );
+        await RestartAsync(cluster, "n1", Current);
+        Assert.Contains("n2 has not reported", await RejectionOfFinishAsync(cluster), StringComparison.Ordinal);
 
         await cluster.ChangeAsync(new MemberChange.Remove("n2"), Cancellation);
-        await TakenAsync(cluster);
+
+        var finished = await cluster.ChangeAsync(new MemberChange.Raise(Newest), Cancellation);
+        Assert.Equal(Newest, finished.Configuration.StateVersion);
     }
 
     [Fact]
-    public async Task Nodes_without_a_common_protocol_reject_each_other_by_name()
+    public async Task Majority_raises_older_data_to_the_floor_and_the_dead_voter_follows()
     {
-        await using var cluster = TestCluster.Make(3);
-        await cluster.StartAsync("n1", with: Older);
-        await cluster.StartAsync("n2", with: Newer);
-        await cluster.StartAsync("n3", with: options => options with { Protocols = new ProtocolRange(5, 5) });
-        // When n1 leads, n3 never hears of it.
-        await DoneAsync(cluster, OfFormat1, seenBy: "n2");
+        // Without the option that skips the raise, a log that has none is at the first version.
+        await using var cluster = await TestCluster.StartAsync(3);
+        Assert.IsType<Proposal.Done>(await ProposeAsync(cluster, _put));
+        foreach (var id in (string[])["n1", "n2", "n3"])
+        {
+            await cluster.StopAsync(id);
+        }
 
-        var member = cluster.Members.Single(member => member.Id == "n1");
-        var identity = new PeerIdentity(77, "n3", new ProtocolRange(5, 5), 2, () => 0, (_, _) => { });
-        using var link = new PeerLink(
-            member,
-            identity,
-            new ConsensusOptions
-            {
-                Self = member,
-                Members = cluster.Members,
-                ClusterId = 77,
-            },
-            new PeerClocks(
-                new ClusterClock(TimeProvider.System, TimeSpan.FromMinutes(1)),
-                TimeSpan.FromMinutes(1),
-                NullLogger.Instance
-            ),
-            NullLogger.Instance
-        );
-        var refused = await Assert.ThrowsAsync<PeerUnavailableException>(() =>
-            link.ConfirmAsync(Cancellation).AsTask()
-        );
-        Assert.Contains("n1 speaks protocol 4, but n3 speaks protocol 5", refused.Message, StringComparison.Ordinal);
-    }
+        await cluster.StartAsync("n1", with: Current);
+        Assert.Contains("takes no write below 10", cluster["n1"].FloorProblem, StringComparison.Ordinal);
+        await cluster.StartAsync("n2", with: Current);
 
-    [Theory, Long]
-    [InlineData(EntryCodec.Format)]
-    [InlineData(4)]
-    [InlineData(2)]
-    public async Task A_new_cluster_begins_with_all_that_its_late_member_applies(int late)
-    {
-        await using var cluster = TestCluster.Make(3);
-        await cluster.StartAsync("n1", with: Beginning);
-        await cluster.StartAsync("n2", with: Beginning);
-        await DoneAsync(cluster, OfFormat1);
-        Assert.Equal(2, (await cluster.LeaderAsync(Cancellation)).Status.StateVersion);
+        // No request asks for the raise.
+        await Eventually.HoldsAsync("both are at the floor", () => cluster.Nodes.All(one => one.StateVersion == Floor));
+        Assert.Null(cluster["n1"].FloorProblem);
+        Assert.Equal(0UL, cluster["n1"].Status.Nonce);
+        var done = Assert.IsType<Proposal.Done>(await ProposeAsync(cluster, _put));
 
-        // The log says that the cluster is new, though it has rows and no node has an empty folder any more.
-        await RestartAsync(cluster, "n1", Beginning);
-        await RestartAsync(cluster, "n2", Beginning);
-        var undecided = (await cluster.LeaderAsync(Cancellation)).Status.Configuration;
-        await cluster.StartAsync("n3", with: options => Beginning(options) with { StateVersion = late });
-        await LeaderShowsAsync(cluster, "a new configuration", status => status.Configuration > undecided);
-        Assert.Equal(late, (await cluster.LeaderAsync(Cancellation)).Status.StateVersion);
-    }
-
-    [Fact, Long]
-    public async Task Late_member_does_not_close_the_way_back_to_the_first_release()
-    {
-        static ConsensusOptions Upgraded(ConsensusOptions options) => Beginning(options) with { BegunWith = 5 };
-        await using var cluster = TestCluster.Make(3);
-        await cluster.StartAsync("n1", with: options => Beginning(options) with { StateVersion = 5 });
-        await cluster.StartAsync("n2", with: options => Beginning(options) with { StateVersion = 5 });
-        await DoneAsync(cluster, OfFormat1);
-        await RestartAsync(cluster, "n1", Upgraded);
-        await RestartAsync(cluster, "n2", Upgraded);
-        var undecided = (await cluster.LeaderAsync(Cancellation)).Status.Configuration;
-
-        await cluster.StartAsync("n3", with: options => Beginning(options) with { Failover = FailoverMode.Manual });
-
-        await LeaderShowsAsync(cluster, "a new configuration", status => status.Configuration > undecided);
-        Assert.Equal(5, (await cluster.LeaderAsync(Cancellation)).Status.StateVersion);
+        await cluster.StartAsync("n3", with: Current);
+        await cluster["n3"].WaitForAppliedAsync(done.Index, Cancellation);
+        Assert.Equal(Floor, cluster["n3"].StateVersion);
     }
 
     [Fact]
-    public async Task A_node_with_a_new_disk_does_not_take_an_old_cluster_for_new()
+    public async Task Node_with_a_new_disk_does_not_take_a_cluster_with_data_for_new()
     {
         await using var cluster = TestCluster.Make(3);
         await cluster.StartAsync("n1");
         await cluster.StartAsync("n2");
-        await DoneAsync(cluster, OfFormat1);
-        await cluster.StartAsync("n3", with: Beginning);
+        Assert.IsType<Proposal.Done>(await ProposeAsync(cluster, _put));
+        await cluster.StartAsync("n3", with: Current);
         await cluster.CountAsync();
         while (await cluster.LeaderAsync(Cancellation) is var leader && leader != cluster["n3"])
         {
             _ = await leader.HandOverAsync("n3", Cancellation);
         }
 
-        await DoneAsync(cluster, OfFormat1);
-        Assert.Equal(0, (await cluster.LeaderAsync(Cancellation)).Status.Configuration);
+        await Eventually.HoldsAsync("the floor is reached", () => cluster["n3"].StateVersion >= Floor);
+        Assert.Equal((Floor, 0UL), (cluster["n3"].StateVersion, cluster["n3"].Status.Nonce));
     }
 
     [Fact]
-    public async Task Voter_that_has_just_stopped_holds_back_9_but_not_8()
+    public async Task Follower_below_the_floor_forwards_no_encoded_write()
     {
+        // The others never raise the version, like a leader of the previous release before its upgrade is finished.
         await using var cluster = TestCluster.Make(3);
         await cluster.StartAsync("n1");
         await cluster.StartAsync("n2");
-        await cluster.StartAsync("n3", with: options => options with { Failover = FailoverMode.Manual });
-        await DoneAsync(cluster, OfFormat1);
-        await SaidAsync(cluster, "n3", EntryCodec.Format);
-        var leader = await cluster.LeaderAsync(Cancellation);
+        await cluster.StartAsync("n3", with: options => Current(options) with { Failover = FailoverMode.Manual });
+        var follower = cluster["n3"];
+        var done = Assert.IsType<Proposal.Done>(await ProposeAsync(cluster, _put));
+        await follower.WaitForAppliedAsync(done.Index, Cancellation);
+        var leader = await follower.WaitForLeaderAsync(Cancellation);
+        await follower.Core.Peers.Find(leader.Id)!.Link!.PrepareAsync(Cancellation);
 
-        await cluster.StopAsync("n3");
-
-        Assert.IsType<Proposal.TooNew>(await leader.AllowAsync(9, Cancellation));
-        Assert.Null(await leader.AllowAsync(8, Cancellation));
-        await cluster.StartAsync("n3");
-        await Eventually.HoldsAsync(
-            "the version rises",
-            async () => await (await cluster.LeaderAsync(Cancellation)).AllowAsync(9, Cancellation) is null
+        Assert.Null(
+            await follower.ProposeToAsync(leader, [_put], TimeSpan.FromSeconds(10), long.MaxValue, Cancellation)
         );
     }
 
-    private static ConsensusOptions Beginning(ConsensusOptions options) => options with { BeginsWithNewest = true };
+    [Theory]
+    [InlineData(Floor - 1, Newest, "n2 supports only state version 9")]
+    [InlineData(Newest, Floor - 1, "n1 supports only state version 9")]
+    public async Task Peer_below_the_floor_is_refused_with_the_remedy(int caller, int called, string reason)
+    {
+        await using var cluster = TestCluster.Make(3);
+        await cluster.StartAsync("n1", with: options => options with { StateVersion = called });
+        var member = cluster.Members.Single(member => member.Id == "n1");
+        var clock = new ClusterClock(TimeProvider.System, TimeSpan.FromMinutes(1));
+        using var link = new PeerLink(
+            member,
+            new PeerIdentity(77, "n2", caller, () => 0, (_, _) => { }),
+            new ConsensusOptions
+            {
+                Self = member,
+                Members = cluster.Members,
+                ClusterId = 77,
+            },
+            new PeerClocks(clock, TimeSpan.FromMinutes(1), NullLogger.Instance),
+            NullLogger.Instance
+        );
 
-    private static ConsensusOptions Older(ConsensusOptions options) =>
+        var refused = await Assert.ThrowsAsync<PeerUnavailableException>(() =>
+            link.ConfirmAsync(Cancellation).AsTask()
+        );
+
+        Assert.Contains(reason, refused.Message, StringComparison.Ordinal);
+        Assert.Contains("stop all nodes and start them on this release", refused.Message, StringComparison.Ordinal);
+    }
+
+    private static ConsensusOptions Current(ConsensusOptions options) =>
         options with
         {
-            StateVersion = 1,
-            FirstStateVersion = 1,
-            Protocols = new ProtocolRange(4, 4),
+            FirstStateVersion = ConsensusOptions.FirstVersion,
         };
 
-    private static ConsensusOptions Newer(ConsensusOptions options) =>
-        options with
+    private static ConsensusOptions Previous(ConsensusOptions options) =>
+        Current(options) with
         {
-            StateVersion = 2,
-            FirstStateVersion = 1,
-            Protocols = new ProtocolRange(4, 5),
+            StateVersion = Floor,
         };
+
+    private static async Task<TestCluster> OfPreviousReleaseAsync()
+    {
+        var cluster = TestCluster.Make(3);
+        foreach (var member in cluster.Members)
+        {
+            await cluster.StartAsync(member.Id, with: Previous);
+        }
+
+        Assert.IsType<Proposal.Done>(await ProposeAsync(cluster, _put));
+        return cluster;
+    }
 
     private static async Task RestartAsync(
         TestCluster cluster,
@@ -231,69 +201,45 @@ public sealed class StateVersionTests
     {
         await cluster.StopAsync(id);
         await cluster.StartAsync(id, with: with);
-        await DoneAsync(cluster, OfFormat1);
+        var done = Assert.IsType<Proposal.Done>(await ProposeAsync(cluster, _put));
+        await cluster[id].WaitForAppliedAsync(done.Index, Cancellation);
     }
 
-    private static async Task DoneAsync(TestCluster cluster, byte[] transaction, string? seenBy = null)
+    private static async Task<Proposal> ProposeAsync(TestCluster cluster, byte[] transaction)
     {
         while (true)
         {
-            var leader = seenBy is null
-                ? await cluster.LeaderAsync(Cancellation)
-                : cluster[(await cluster[seenBy].WaitForLeaderAsync(Cancellation)).Id];
-            switch (await leader.ProposeAsync(transaction, Durability.Quorum, Cancellation))
+            var leader = await cluster.LeaderAsync(Cancellation);
+            if (
+                await leader.ProposeAsync(transaction, Durability.Quorum, Cancellation)
+                is not Proposal.NotLeader
+                    and var result
+            )
             {
-                case Proposal.Done:
-                    return;
-                case var other:
-                    Assert.IsType<Proposal.NotLeader>(other);
-                    break;
+                return result;
             }
         }
     }
 
-    private static async Task TooNewAsync(TestCluster cluster)
+    private static async Task<string> RejectionOfFinishAsync(TestCluster cluster)
     {
         while (true)
         {
-            var answer = await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(
-                OfFormat2,
-                Durability.Quorum,
-                Cancellation
-            );
-            if (answer is not Proposal.NotLeader)
+            var leader = await cluster.LeaderAsync(Cancellation);
+            var response = await leader.ChangeMembersAsync(new MemberChange.Raise(Newest), Cancellation);
+            if (response is not MembershipResponse.NotLeader)
             {
-                Assert.Equal(new Proposal.TooNew(Needed: 2, Current: 1), answer);
-                return;
+                return Assert.IsType<MembershipResponse.Rejected>(response).Detail;
             }
         }
     }
 
-    /// <summary>The first newer entry has the version raised, once the leader has heard from all.</summary>
-    private static async Task TakenAsync(TestCluster cluster)
-    {
-        while (
-            await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(OfFormat2, Durability.Quorum, Cancellation)
-                is var answer
-                    and not Proposal.Done
-        )
-        {
-            Assert.True(answer is Proposal.NotLeader or Proposal.TooNew, $"{answer}");
-        }
-
-        Assert.Equal(2, (await cluster.LeaderAsync(Cancellation)).Status.StateVersion);
-    }
-
-    private static Task SaidAsync(TestCluster cluster, string id, int version) =>
-        LeaderShowsAsync(
-            cluster,
-            $"version {version} of {id}",
-            status => status.Members.Single(member => member.Member.Id == id).StateVersion == version
-        );
-
-    private static Task LeaderShowsAsync(TestCluster cluster, string what, Func<ConsensusStatus, bool> holds) =>
+    private static Task ReportedAsync(TestCluster cluster, string id, int version) =>
         Eventually.HoldsAsync(
-            $"the leader shows {what}",
-            async () => holds((await cluster.LeaderAsync(Cancellation)).Status)
+            $"the leader knows version {version} of {id}",
+            async () =>
+                (await cluster.LeaderAsync(Cancellation)).Status.Members.Any(member =>
+                    member.Member.Id == id && member.StateVersion == version
+                )
         );
 }

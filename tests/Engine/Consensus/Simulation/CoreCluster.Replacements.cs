@@ -21,7 +21,7 @@ internal sealed partial class CoreCluster
         };
 
         // A member that keeps rejecting reordered appends never counts as caught up.
-        (cluster.Network.IsRough, cluster.Network.Streams) = (false, false);
+        cluster.Network.IsRough = false;
         var members = cluster._members.Select(
             (member, at) =>
                 new ConfiguredMember(
@@ -30,7 +30,7 @@ internal sealed partial class CoreCluster
                     at == voters ? Promotion.Manual : Promotion.Auto
                 )
         );
-        var first = new ConfigurationAt(0, 0, new(members, EntryFormats.OfOutgoingVoters));
+        var first = new ConfigurationAt(0, 0, new(members, EntryCodec.Format));
         for (var node = 0; node < nodes; node++)
         {
             cluster._folders[node].Members = first;

@@ -85,10 +85,10 @@ internal sealed partial class CoreCluster : ISimulatedCluster, IAsyncDisposable
             SegmentBytes = 16 << 20,
         };
         // These links reorder a stream, and a voter that keeps rejecting appends is never fit to take over.
-        (cluster.Network.IsRough, cluster.Network.Streams) = (false, false);
+        cluster.Network.IsRough = false;
         var members = cluster._folders[0].Members;
         var preferred = members.Configuration.Members[0] with { AssignedPriority = 200 };
-        var configuration = members.Configuration.WithStateVersion(EntryFormats.OfPriorities).With(preferred);
+        var configuration = members.Configuration.WithStateVersion(EntryCodec.Format).With(preferred);
         for (var node = 0; node < voters; node++)
         {
             cluster._folders[node].Members = members with { Configuration = configuration };
@@ -107,7 +107,7 @@ internal sealed partial class CoreCluster : ISimulatedCluster, IAsyncDisposable
         {
             ElectionTimeout = Timeout * 4,
         };
-        (cluster.Network.IsRough, cluster.Network.Streams) = (false, false);
+        cluster.Network.IsRough = false;
         int[] all = [.. Enumerable.Range(0, voters)];
         foreach (var node in all)
         {
@@ -190,6 +190,7 @@ internal sealed partial class CoreCluster : ISimulatedCluster, IAsyncDisposable
             Self = _members[node],
             Members = [.. _members],
             ClusterId = 1,
+            FirstStateVersion = EntryCodec.Format,
             Failover = _mode,
             ElectionTimeout = ElectionTimeout,
             HeartbeatInterval = ElectionTimeout / 6,

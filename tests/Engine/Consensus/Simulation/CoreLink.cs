@@ -19,12 +19,6 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to, strin
 
     public int StateVersion => EntryCodec.Format;
 
-    public bool AcceptsProposals => false;
-
-    public bool SupportsDnsNames => true;
-
-    public bool SupportsStreaming => cluster.Network.Streams;
-
     public TimeSpan RoundTripOf(PeerChannel channel) => cluster.Network.Delay(from.Number, to) * 2;
 
     public ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token) =>
@@ -34,13 +28,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to, strin
                 await DisturbAsync(request.Entries.Sum(entry => entry.Payload.Length));
                 await other.Awake.WaitAsync(other.Ended);
                 other.Ended.ThrowIfCancellationRequested();
-                var reply = await other.Core.AppendAsync(
-                    from.Name,
-                    request,
-                    [.. request.Entries],
-                    leaderSupportsRecovery: true,
-                    other.Ended
-                );
+                var reply = await other.Core.AppendAsync(from.Name, request, [.. request.Entries], other.Ended);
                 if (reply.Term <= request.Term && reply.Recovery != RecoveryStage.TermUnknown)
                 {
                     var isRejected = reply.Response == (byte)HeartbeatResult.Rejected;

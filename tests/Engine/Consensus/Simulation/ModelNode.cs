@@ -446,9 +446,8 @@ internal sealed class ModelNode : ISimulatedNode
 
         foreach (var (follower, window) in _windows)
         {
-            var streams = _cluster.Network.Streams;
-            var roundTrip = streams ? _cluster.Network.Delay(Number, follower) * 2 : TimeSpan.Zero;
-            var view = new LeaderView(First: 1, _log.Length, Applied, _newestRead, roundTrip, streams, Now);
+            var roundTrip = _cluster.Network.Delay(Number, follower) * 2;
+            var view = new LeaderView(First: 1, _log.Length, Applied, _newestRead, roundTrip, Now);
             TimeSpan? retryIn;
             while (window.Plan(view, out retryIn) is { } plan)
             {

@@ -23,16 +23,13 @@ internal sealed class Network
         }
 
         (_timeout, _disturbances) = (timeout, new Random(random.Next()));
-        (IsRough, Streams) = (_disturbances.Next(2) == 0, _disturbances.Next(5) > 0);
+        IsRough = _disturbances.Next(2) == 0;
     }
 
     public int Nodes { get; }
 
     /// <summary>Whether <see cref="Disturb"/> delays and loses messages.</summary>
     public bool IsRough { get; set; }
-
-    /// <summary>Whether the nodes speak a protocol with streaming.</summary>
-    public bool Streams { get; set; }
 
     private IEnumerable<(int From, int To)> Ways =>
         from one in Enumerable.Range(0, Nodes)

@@ -138,7 +138,6 @@ internal sealed class NodeCluster : IAsyncDisposable
             Self = machine.Member!,
             Members = machine.Initial,
             ClusterId = 1,
-            BeginsWithNewest = true,
             ElectionTimeout = Timeout,
             HeartbeatInterval = Timeout / 4,
             PromotionAfter = TimeSpan.Zero,

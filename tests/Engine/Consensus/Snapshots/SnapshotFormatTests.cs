@@ -118,7 +118,7 @@ public sealed class SnapshotFormatTests
     }
 
     [Fact]
-    public void Manifest_pointer_and_incoming_have_the_bytes_they_always_had()
+    public void Manifest_pointer_and_incoming_have_their_golden_bytes()
     {
         var disk = new SimulatedDisk();
         Golden.Matches("manifest.hex", _manifest.Encode());

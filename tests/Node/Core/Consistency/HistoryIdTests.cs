@@ -86,11 +86,9 @@ public sealed class HistoryIdTests
     [Fact]
     public async Task Upgraded_cluster_keeps_its_cluster_id_as_the_history_id()
     {
-        await using var cluster = await TestCluster.StartAsync(
-            1,
-            options => Beginning(options) with { StateVersion = 5 }
-        );
-        _ = await cluster.ChangeAsync(new MemberChange.Raise(5), Token);
+        await using var cluster = await TestCluster.StartAsync(1);
+        var leader = await cluster.LeaderAsync(Token);
+        Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put("a", "1"), Durability.Quorum, Token));
         await cluster.StopAsync("n1");
         cluster.Tune = Beginning;
         await cluster.StartAsync("n1");
@@ -107,12 +105,15 @@ public sealed class HistoryIdTests
 
         var bytes = ConfigurationCodec.Encode(configuration);
 
-        Assert.Equal("04" + "0600" + "0102030405060788" + "0100", Convert.ToHexString(bytes[..13]));
+        Assert.Equal("07" + "0600" + "0102030405060788" + "0100", Convert.ToHexString(bytes[..13]));
         Assert.Equal(configuration, ConfigurationCodec.Decode(bytes));
-        Assert.Equal(2, ConfigurationCodec.Encode(new ClusterConfiguration(members, 6))[0]);
     }
 
-    private static ConsensusOptions Beginning(ConsensusOptions options) => options with { BeginsWithNewest = true };
+    private static ConsensusOptions Beginning(ConsensusOptions options) =>
+        options with
+        {
+            FirstStateVersion = ConsensusOptions.FirstVersion,
+        };
 
     private static async Task<ulong> FinalIdAsync(TestCluster cluster)
     {

@@ -94,7 +94,6 @@ public sealed class DelayedRenewalTests
             nodes.Members.First(one => nodes[one.Id] == old),
             nodes.Members.First(one => nodes[one.Id] != old)
         );
-        Assert.Null(await old.AllowAsync(EntryCodec.Format, Cancellation));
         var created = await SendAsync(first, GuardedNode.Admin, "PUT", "/v1/tokens/app", """{"role":"write"}""");
         var token = created.Json.GetProperty("token").GetString()!;
         var granted = await SendAsync(first, token, "POST", "/v1/leases", """{"ttl":"1h"}""");

@@ -19,7 +19,6 @@ public sealed class SlowEntryTests
     {
         await using var cluster = await TestCluster.StartAsync(1);
         var (leader, store) = (await cluster.LeaderAsync(Cancellation), cluster.Rows("n1"));
-        Assert.Null(await leader.AllowAsync(EntryCodec.Format, Cancellation));
         await using var leases = new LeaseService(leader, store, cluster.Time);
         store.LeaseListener = leases;
         var grant = new Operation.GrantLease(TtlMs, null);

@@ -172,9 +172,5 @@ public sealed class VoterChangeTests
             new ReplicaCount(3, 3),
             Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "2")).Replicas
         );
-        Assert.Equal(
-            5,
-            RaftCluster.Node.Core.Tables.LeaderlessDefinition.FormatOf(copies[1].Table.Definition.Leaderless)
-        );
     }
 }

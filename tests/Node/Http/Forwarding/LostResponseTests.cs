@@ -21,12 +21,7 @@ public sealed class LostResponseTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         (_leader, _follower) = await TestNode.PairAsync(options => options with { Wait = TimeSpan.FromMinutes(30) });
-        _leader.Consensus.EntryFormat = _follower.Consensus.EntryFormat = EntryFormats.OfAttemptTags;
-        _follower.Consensus.Attempts = new AttemptTracker(
-            () => _follower.Store.Applied.Index,
-            _ => EntryFormats.OfAttemptTags,
-            TimeProvider.System
-        );
+        _follower.Consensus.Attempts = new AttemptTracker(() => _follower.Store.Applied.Index, TimeProvider.System);
         await _leader.SendAsync("PUT", "/v1/tables/t", "{}", Json);
         await _leader.SendAsync("PUT", "/v1/tables/t/rows/a", "{}", Json);
     }

@@ -125,8 +125,8 @@ public sealed class MembersTests
         var member = new Member("n9", new Uri("http://127.0.0.1:8009"), new IPEndPoint(IPAddress.Loopback, 7009));
         Assert.Equal(
             [
-                new MemberChange.Add(member, Promotion.Auto) { IsVoteExpected = true },
-                new MemberChange.Add(member, Promotion.Never) { IsPromotionAmbiguous = true },
+                new MemberChange.Add(member, Promotion.Auto),
+                new MemberChange.Add(member, Promotion.Never) { IsPromotionAssigned = true },
             ],
             asked
         );
@@ -134,11 +134,15 @@ public sealed class MembersTests
 
     [Theory]
     [InlineData(""","promote":"auto"}""", "User-Agent: curl", true)]
-    [InlineData(""", "promote": "auto"}""", "Accept: */*", true)]
-    [InlineData(""","promote":"auto"}""", "Accept: */*", false)]
+    [InlineData(""","promote":"auto"}""", "Accept: */*", true)]
+    [InlineData(""","promote":"manual"}""", "Accept: */*", true)]
+    [InlineData(""","promote":"manual","nodeZone":""}""", "User-Agent: curl", false)]
     [InlineData("}", "Accept: */*", false)]
-    [InlineData("}", "User-Agent: curl", false)]
-    public async Task Promotion_is_stated_unless_an_older_raftctl_sends_it(string end, string header, bool isStated)
+    public async Task Promotion_is_an_operators_unless_the_node_itself_sends_it(
+        string end,
+        string header,
+        bool isStated
+    )
     {
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;
@@ -147,14 +151,12 @@ public sealed class MembersTests
         leader.Consensus.AnswerToChange = change =>
         {
             asked = (MemberChange.Add)change;
-            var unmarked = new ClusterConfiguration([asked.ToLearner() with { IsPromotionAssigned = false }]);
-            return new MembershipResponse.Done(new ConfigurationAt(1, 1, unmarked), Changed: true);
+            return new MembershipResponse.Done(new ConfigurationAt(1, 1, new([asked.ToLearner()])), Changed: true);
         };
 
         var added = await follower.SendAsync("POST", "/v1/members", New.Replace("}", end), header);
 
-        Assert.Equal((isStated, end != "}"), (asked!.IsPromotionAssigned, added.Json.TryGetProperty("warning", out _)));
-        Assert.Equal(!isStated && header == "Accept: */*", asked.IsVoteExpected);
+        Assert.Equal((isStated, false), (asked!.IsPromotionAssigned, added.Json.TryGetProperty("warning", out _)));
     }
 
     [Fact]

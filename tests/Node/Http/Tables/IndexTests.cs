@@ -418,10 +418,6 @@ public sealed class IndexTests
         Assert.EndsWith(":3}", (await node.GetAsync($"{query}&count=true")).Text, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public void Index_needs_state_version_7() =>
-        Assert.Equal(7, new Operation.DefineIndex("t", "i", ["s"], IsUnique: false).OldestFormat());
-
     [Theory, InlineData("from=1"), InlineData("from=0"), InlineData("from=1&table=$indexes")]
     public async Task Feed_shows_nothing_of_indexes(string query)
     {

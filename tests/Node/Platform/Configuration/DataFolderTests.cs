@@ -68,7 +68,7 @@ public sealed class DataFolderTests : IDisposable
     [Fact]
     public void The_identity_is_written_as_ever()
     {
-        Open(Identity() with { MadeWith = 9 });
+        Open(Identity());
 
         Assert.Equal(
             """
@@ -83,7 +83,6 @@ public sealed class DataFolderTests : IDisposable
               "members": [
                 "n1=http://127.0.0.1:1/127.0.0.1:2"
               ],
-              "madeWith": 9,
               "checksum": "5df94f89123eccce"
             }
             """,

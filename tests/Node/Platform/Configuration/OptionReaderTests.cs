@@ -390,8 +390,6 @@ public sealed class OptionReaderTests
                 "--node n1 --data d --heartbeat-interval 300ms",
                 "--heartbeat-interval 300ms is too long: three heartbeats must fit into the election timeout of 600ms"
             },
-            { "--node n1 --data d --state-version 1", "--state-version '1' is not an integer from 2 to 10" },
-            { "--node n1 --data d --state-version 11", "--state-version '11' is not an integer from 2 to 10" },
             { "--node n1 --data d --failover never", "--failover 'never' is not one of automatic, manual" },
             {
                 "--node n1 --data d --failover manual",

@@ -117,6 +117,7 @@ internal sealed class TestCluster : IAsyncDisposable
             Self = self,
             Members = members ?? Members,
             ClusterId = clusterId,
+            FirstStateVersion = EntryCodec.Format,
             ElectionTimeout = ElectionTimeout,
             HeartbeatInterval = TimeSpan.FromMilliseconds(80),
         };

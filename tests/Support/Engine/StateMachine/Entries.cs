@@ -28,22 +28,25 @@ internal static class Entries
 
     public static KeyRange Range(string start, string end) => new(Bytes(start), Bytes(end));
 
-    public static byte[] Entry(long time, params Command[] commands)
-    {
-        ReadOnlyMemory<byte>[] transactions =
-        [
-            .. commands.Select(command => (ReadOnlyMemory<byte>)EntryCodec.EncodeTransaction(command)),
-        ];
-        return EntryCodec.ComposeEntry(new RequestId(0x0102030405060708, 0x090a0b0c0d0e0f10), time, transactions);
-    }
+    public static byte[] Entry(long time, params Command[] commands) =>
+        EntryOf(time, [.. commands.Select(EntryCodec.EncodeTransaction)]);
 
     /// <summary>An entry of transactions that are encoded already.</summary>
     public static byte[] EntryOf(long time, params byte[][] transactions) =>
-        EntryCodec.ComposeEntry(
+        EntryOfFormat(EntryCodec.Format, time, transactions);
+
+    /// <summary>An entry of a given format, which stored logs may have.</summary>
+    public static byte[] EntryOfFormat(int format, long time, params byte[][] transactions) =>
+        EntryCodec.ComposeEntryForVersion(
+            format,
             new RequestId(0x0102030405060708, 0x090a0b0c0d0e0f10),
             time,
             [.. transactions.Select(transaction => (ReadOnlyMemory<byte>)transaction)]
         );
+
+    /// <summary>Puts the prefix that names a format before an encoded transaction, as stored logs have it.</summary>
+    public static byte[] Later(byte format, byte[] transaction) =>
+        [.. BitConverter.GetBytes(transaction.Length - 2), (byte)CommandKind.Later, format, .. transaction[4..]];
 
     /// <summary>Applies one transaction of several operations behind the last entry.</summary>
     public static Outcome Do(this IStateMachine store, params Operation[] operations) =>
@@ -54,12 +57,17 @@ internal static class Entries
         store.DoEncoded(EntryCodec.EncodeTransaction(transaction));
 
     /// <summary>Applies one encoded transaction behind the last entry, a microsecond later or more.</summary>
-    public static Outcome DoEncoded(this IStateMachine store, byte[] transaction, long later = 1) =>
+    public static Outcome DoEncoded(
+        this IStateMachine store,
+        byte[] transaction,
+        long later = 1,
+        int format = EntryCodec.Format
+    ) =>
         Assert.Single(
             store.Apply(
                 store.Applied.Index + 1,
                 Math.Max(1, store.Applied.Term),
-                EntryOf(store.Applied.Time + later, transaction)
+                EntryOfFormat(format, store.Applied.Time + later, transaction)
             )
         );
 

@@ -145,6 +145,7 @@ internal static class ReplicaRejections
             {
                 Retryable = true,
             },
+            RowOutcome.BelowFloor below => FloorWait.Rejection(below.Why),
             RowOutcome.CatchingUp => new Problem(
                 ProblemCode.TooFewCopies,
                 "this node is still catching up with the cluster, and does not know the table's replicas yet; nothing "

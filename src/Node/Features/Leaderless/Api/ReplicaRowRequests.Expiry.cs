@@ -38,7 +38,9 @@ internal static partial class ReplicaRowRequests
         // The row's whole record is stored again, which counts against the caller's limits.
         var rows = request.Node.Get<LeaderlessNode>().Rows;
         options = WithAttemptAndMeter(request, table, key, retry, options) with { RewritesRecord = true };
-        var outcome = await rows.MoveExpiryAsync(table, key, ttl, options, retry, deadline.Token);
+        var outcome = await FloorWait.RunAsync(request, deadline) is { } why
+            ? new RowOutcome.BelowFloor(why)
+            : await rows.MoveExpiryAsync(table, key, ttl, options, retry, deadline.Token);
         await request.RespondAsync(ResultOf(table, outcome, retry));
     }
 }

@@ -207,6 +207,11 @@ internal static partial class ReplicaRowRequests
     )
     {
         using var deadline = request.StartDeadline();
+        if (await FloorWait.RunAsync(request, deadline) is { } why)
+        {
+            return new RowOutcome.BelowFloor(why);
+        }
+
         var rows = request.Node.Get<LeaderlessNode>().Rows;
         var prepared = WithRequestOptions(request, write);
 

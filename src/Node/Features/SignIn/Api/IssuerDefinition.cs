@@ -4,7 +4,6 @@ using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.SignIn;
 
@@ -38,9 +37,6 @@ internal sealed record IssuerDefinition(
     public const int MaxOtherAudiences = 64;
     public const int MaxLimitedSubjects = 1000;
 
-    // The members that nodes of older releases reject, so that a definition with one needs a newer Format.
-    private static readonly string[] _optionMembers = ["otherAudiences", "audienceClaim", "tokenType", "subjectLimits"];
-
     /// <summary>The members that only responses have. They are ignored, so that a response can be sent back.</summary>
     private static readonly string[] _readOnlyMembers = ["name", "keyIds", "error", "revision"];
 
@@ -53,15 +49,6 @@ internal sealed record IssuerDefinition(
 
     /// <summary>The limits of single subjects, which take precedence over all others.</summary>
     public Dictionary<string, CallerLimits> SubjectLimits { get; init; } = [];
-
-    /// <summary>
-    /// The oldest entry format whose readers can parse it. A member counts even if it is empty, because older nodes
-    /// reject its name.
-    /// </summary>
-    public byte Format =>
-        _optionMembers.Any(name => Json.Member(name) is not null) || Rules.Any(static rule => rule.HasOptions)
-            ? EntryFormats.OfIssuerOptions
-            : EntryFormats.OfIssuers;
 
     public static ValidationError? Parse(JsonElement json, out IssuerDefinition definition)
     {

@@ -11,8 +11,6 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
 {
     public const int MaxTemplates = 64;
 
-    private static readonly string[] _optionMembers = ["encode", "leases", "limits", "maxBytes"];
-
     /// <summary>The names of the roles that a rule may give.</summary>
     public static ImmutableArray<string> Roles { get; } =
         Rights.Names.RemoveAll(name => Rights.IsForNodes(Rights.Read(name)));
@@ -28,12 +26,6 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
 
     /// <summary>The bytes of keys and values that each of its scopes may hold; null for no limit.</summary>
     public long? MaxBytes { get; init; }
-
-    /// <summary>
-    /// Whether it uses a setting that older nodes can't parse, and so must be stored with the entry format
-    /// <see cref="StateMachine.EntryFormats.OfIssuerOptions"/>.
-    /// </summary>
-    public bool HasOptions { get; init; }
 
     public bool Matches(JsonElement claims) => When.All(condition => condition.IsMetBy(claims));
 
@@ -64,9 +56,6 @@ internal sealed record IssuerRule(Right Right, ImmutableArray<ScopeTemplate> On,
             AllowsLeases = reader.Flag("leases"),
             Limits = CallerLimits.Read(reader),
             MaxBytes = reader.Integer("maxBytes", min: 1, long.MaxValue),
-            HasOptions =
-                _optionMembers.Any(name => json.Member(name) is not null)
-                || when.Any(static condition => condition.IsWord),
         };
         if ((rule.MaxBytes is not null || rule.AllowsLeases) && (right != Right.Write || on.IsEmpty))
         {

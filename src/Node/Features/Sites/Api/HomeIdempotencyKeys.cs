@@ -93,7 +93,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         var failovers = FailoverWindow.Read(rows);
         return OutcomeKeys.Any(key =>
                 rows.FindStoredOutcome(key) is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } }
-            ) || OutcomeKeys.All(key => rows.HasReceipt(key, failovers, node.Consensus.StateVersion));
+            ) || OutcomeKeys.All(key => rows.HasReceipt(key, failovers));
     }
 
     /// <summary>Whether an earlier attempt of this request may have been applied, here or at another site.</summary>

@@ -101,6 +101,23 @@ internal sealed partial class TestConsensus(
 
     public int StateVersion { get; set; } = EntryCodec.Format;
 
+    /// <summary>How often <see cref="FloorProblem"/> has reported one.</summary>
+    public int FloorChecks { get; private set; }
+
+    public string? FloorProblem
+    {
+        get
+        {
+            if (StateVersion is >= EntryFormats.Floor)
+            {
+                return null;
+            }
+
+            FloorChecks++;
+            return ExclusionMessages.BelowFloor(StateVersion);
+        }
+    }
+
     /// <summary>Whether it survives corrupt rows, as a cluster's only voter does.</summary>
     public bool ContainsCorruption { get; set; }
 
@@ -113,12 +130,6 @@ internal sealed partial class TestConsensus(
     public void ReportMissedExpiry() => IsExpiryBlocked = IsReadOnly;
 
     public ulong? SessionNonce { get; set; } = 0;
-
-    /// <summary>The highest state version that <see cref="AllowAsync"/> allows.</summary>
-    public int MaxStateVersion { get; set; } = int.MaxValue;
-
-    public ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation) =>
-        new(version > MaxStateVersion ? new Proposal.TooNew(version, MaxStateVersion) : null);
 
     /// <summary>
     /// Whether this follower has the leader propose plain writes, instead of sending it their requests.

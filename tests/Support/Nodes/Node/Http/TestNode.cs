@@ -156,12 +156,6 @@ internal sealed class TestNode : IAsyncDisposable
             new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 8 << 20 }
         );
         var consensus = new TestConsensus(self, members, store, time) { Clock = time };
-        if (options.Site is not null)
-        {
-            // What a site sends and accepts follows its state version, which is the newest in a new cluster.
-            consensus.StateVersion = options.StateVersion;
-        }
-
         beforeListening?.Invoke(consensus);
         TestNode? node = null;
         var leases = new LeaseService(consensus, store, time);

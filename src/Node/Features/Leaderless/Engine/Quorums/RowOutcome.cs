@@ -141,6 +141,9 @@ internal abstract record RowOutcome
     /// <summary>This node has lost its disk, and does not know the current voters yet. Nothing was done.</summary>
     public sealed record CatchingUp : RowOutcome;
 
+    /// <summary>The cluster's state version is still too old for any write. Nothing was done.</summary>
+    public sealed record BelowFloor(string Why) : RowOutcome;
+
     /// <summary>
     /// The row has the maximum number of origins (writer ids), and this node would add one. Nothing was done.
     /// </summary>

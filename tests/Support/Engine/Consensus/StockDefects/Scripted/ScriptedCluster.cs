@@ -45,6 +45,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
             Self = _members[0],
             Members = [.. _members],
             ClusterId = 1,
+            FirstStateVersion = EntryCodec.Format,
             Failover = failover,
             ElectionTimeout = TimeSpan.FromMinutes(1),
             HeartbeatInterval = TimeSpan.FromMilliseconds(20),

@@ -12,8 +12,6 @@ internal sealed class ScriptedPeer : IPeerLink
     private readonly List<LogEntry> _entries = [];
     private readonly List<long> _orders = [];
 
-    public bool SupportsDnsNames => true;
-
     public int StateVersion => RaftCluster.StateMachine.EntryCodec.Format;
 
     /// <summary>Answers a request for entries; <see cref="Take"/> unless a test says otherwise.</summary>
@@ -30,8 +28,6 @@ internal sealed class ScriptedPeer : IPeerLink
     public Task<MembersReport?> Report { get; init; } = Task.FromResult<MembersReport?>(null);
 
     public Task<MembersReport?> GetMembersAsync() => Report;
-
-    public bool SupportsStreaming => RoundTrip > TimeSpan.Zero;
 
     public TimeSpan RoundTripOf(PeerChannel channel) => RoundTrip;
 
@@ -139,8 +135,6 @@ internal sealed class ScriptedPeer : IPeerLink
 
     /// <summary>Answers proposals, as a leader; null for a node that knows of none.</summary>
     public Func<IReadOnlyList<ProposalBatch>, Task<Proposal[]?[]>>? OnPropose { get; set; }
-
-    public bool AcceptsProposals => OnPropose is not null;
 
     public async ValueTask<Proposal[]?[]> ProposeAsync(IReadOnlyList<ProposalBatch> batches, CancellationToken token) =>
         await OnPropose!(batches).WaitAsync(token);
