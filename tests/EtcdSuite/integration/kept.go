@@ -79,7 +79,7 @@ func isPlain(cfg *ClusterConfig) bool {
 }
 
 // partitioning matches the tests that separate nodes from each other.
-var partitioning = regexp.MustCompile(`Partition|PauseMember|SwitchSetEndpoints|V3LeaseFailover|RestoreSnapshotUnsync`)
+var partitioning = regexp.MustCompile(`Partition|SwitchSetEndpoints|V3LeaseFailover|RestoreSnapshotUnsync`)
 
 func isOfPartitions(t testing.TB) bool { return t != nil && partitioning.MatchString(t.Name()) }
 
