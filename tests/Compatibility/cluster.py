@@ -120,7 +120,7 @@ class Cluster:
 
     def __init__(self, programs, folder, all_ports=PORTS):
         self.programs, self.folder, self.all_ports = programs, folder, list(all_ports)
-        self.processes, self.ports = {}, []
+        self.processes, self.ports, self.tokens = {}, [], {}
         self.token_file = folder / "admin-token"
         folder.mkdir(exist_ok=True)
         self.token_file.write_text(ADMIN_TOKEN)
@@ -150,7 +150,7 @@ class Cluster:
                 env=ENVIRONMENT | (environment or {}), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         self.ports = [http for http, _ in self.all_ports[:len(self.processes)]]
         process = self.processes[name]
-        token = stored_token or ADMIN_TOKEN
+        token = self.tokens[name] = stored_token or ADMIN_TOKEN
         wait(f"an answer of {name}", lambda: process.poll() is not None or get(ports[0], "/v1/cluster", token))
         if process.returncode is not None:
             raise Failed(f"{name} ended with {process.returncode}")
@@ -167,12 +167,12 @@ class Cluster:
             "failover", "--endpoints", f"http://127.0.0.1:{self.ports[0]}", "--token-file", self.token_file))
         wait("a leader", lambda: all(get(port, "/v1/cluster")["leader"] for port in self.ports))
 
-    def compare_state_versions(self, stage, *, is_restored=False, token=ADMIN_TOKEN):
+    def compare_state_versions(self, stage, *, is_restored=False):
         """Yields the running nodes that are not at the floor, or after a restore at their newest state version."""
         for (name, process), port in zip(self.processes.items(), self.ports):
             if process.poll() is None:
                 status = wait(f"state version {FLOOR} at {name} ({stage})", lambda: (
-                    (status := get(port, "/v1/cluster", token))["stateVersion"] >= FLOOR and status))
+                    (status := get(port, "/v1/cluster", self.tokens[name]))["stateVersion"] >= FLOOR and status))
                 if status["stateVersion"] != (due := status["ownStateVersion"] if is_restored else FLOOR):
                     yield f"{stage}: {name} has state version {status['stateVersion']} instead of {due}"
 

@@ -153,7 +153,7 @@ def check_data(programs: Programs, folder: Path) -> Iterator[str]:
         operator = record.sample["operator"]
         cluster.start(REPLICA, "--replica", *join, settings=ELECTING, stored_token=operator)
         wait("ready nodes", lambda: all(ask(port, "GET", "/readyz")[0] == 200 for port in cluster.ports))
-        yield from cluster.compare_state_versions("as stored", token=operator)
+        yield from cluster.compare_state_versions("as stored")
         for stage in ("as stored", "work goes on"):
             yield from record.compare(stage)
         write_site_tokens(folder, record.sample["tokens"])
