@@ -29,14 +29,18 @@ internal static class UpgradeCommand
                 ExitCodes.Rejected,
                 "not-supported",
                 why,
-                "Start every member with the new release. 'raftctl status' shows each member's version."
+                "Start every member with the new release, or with 0.8.0 and without --state-version to finish the "
+                    + "upgrade to that one. 'raftctl status' shows each member's version."
             );
         }
 
         await context.PrintAsync(
             new UpgradeLine(members.StateVersion),
             CliJson.Readable.UpgradeLine,
-            $"the cluster uses the newest formats: state version {members.StateVersion}; no rollback is possible"
+            members.StateVersion > UpgradeState.Floor
+                ? $"the cluster uses the newest formats: state version {members.StateVersion}; no rollback is possible"
+                : $"the cluster has state version {members.StateVersion}, the newest of its leader's release. Run this "
+                    + "command again once all nodes run this release"
         );
         return ExitCodes.Ok;
     }

@@ -49,7 +49,14 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
             return null;
         }
 
-        var silentMs = status.Members.FirstOrDefault(member => member.Id == Name)?.LastContactMs;
+        var seen = status.Members.FirstOrDefault(member => member.Id == Name);
+        if (seen is { MatchIndex: 0, LastContactMs: null })
+        {
+            // A member that has been refused or blocked since the leader's start has no time of a last contact.
+            return $"the leader {leader.Name} has not reached it";
+        }
+
+        var silentMs = seen?.LastContactMs;
         return silentMs > MaxSilentTimeouts * (leader.Report?.ElectionTimeoutMs ?? AssumedElectionTimeoutMs)
             ? $"the leader {leader.Name} has had no contact with it for {ClusterChecks.Ms(silentMs.Value)}"
             : null;

@@ -16,8 +16,9 @@ public sealed class UpgradeStateTests
             { 20, 21, 20, "state version 20 of 21: held back by n2", null },
             { 20, 21, 21, "state version 20 of 21: a rollback is possible until 'raftctl upgrade finish'", Finish },
             { 20, 21, null, "state version 20 of 21: held back by n2 (down)", Finish },
-            { 7, 21, 21, BelowFloor, "Run 'raftctl upgrade finish' first." },
-            { 7, 21, 7, BelowFloor, "A rolling upgrade is not possible, because of n2." },
+            { 7, 21, 21, BelowFloor, "Start a majority of the voters on this release." },
+            { 7, UpgradeState.Floor, 21, BelowFloor, "Run 'raftctl upgrade finish' first." },
+            { 7, 21, 7, BelowFloor, "The version is held back by n2. On 0.8.0, restart without --state-version" },
         };
 
     private static string BelowFloor =>
@@ -62,6 +63,40 @@ public sealed class UpgradeStateTests
             );
     }
 
+    [Theory]
+    [InlineData(""" "role":"learner","stateVersion":20""", 503, "state version 20 of 21: held back by n2 (down)")]
+    [InlineData(""" "role":"learner","stateVersion":21""", 503, "state version 20 of 21: a rollback is possible")]
+    [InlineData(""" "role":"voter","matchIndex":0""", 200, "1 of 2 voters work, which is not a majority")]
+    public async Task Status_counts_a_member_as_its_leader_sees_it(string seen, int response, string sentence)
+    {
+        await using var n1 = await FakeNode.StartAsync();
+        await using var n2 = await FakeNode.StartAsync();
+        var members = $$"""
+            [{"id":"n1","role":"voter"},{"id":"n2","url":"{{n2.Url}}",{{seen}}}],"stateVersion":20,"ownStateVersion":21
+            """;
+        _ = n1.On("GET", "/v1/cluster", 200, StatusTests.View("n1", "leader", 50, 50, "aa", members));
+        _ = n2.On("GET", "/v1/cluster", response, StatusTests.View("n2", "follower", 50, 50, "aa", members));
+        var prompt = new Prompt { Endpoints = n1.Url };
+
+        _ = await prompt.RunAsync("status");
+
+        Assert.Contains(sentence, prompt.Out, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Status_of_a_cluster_that_has_not_begun_names_no_version()
+    {
+        await using var node = await FakeNode.StartAsync();
+        const string members = """[{"id":"n1","role":"voter"}],"stateVersion":2,"ownStateVersion":21""";
+        _ = node.On("GET", "/v1/cluster", 200, StatusTests.View("n1", "follower", 0, 0, "aa", members, revision: 0));
+        var prompt = new Prompt { Endpoints = node.Url };
+
+        _ = await prompt.RunAsync("status");
+
+        Assert.Contains("There is no leader.", prompt.Out, StringComparison.Ordinal);
+        Assert.DoesNotContain("state version", prompt.Out, StringComparison.Ordinal);
+    }
+
     [Theory, InlineData("eu"), InlineData("us")]
     public async Task Site_check_rejects_a_site_below_the_floor(string below)
     {
@@ -96,7 +131,19 @@ public sealed class UpgradeStateTests
         _ = node.On("POST", "/v1/cluster/upgrade", 200, """{"stateVersion":21,"members":[]}""");
         Assert.Equal(ExitCodes.Ok, await done.RunAsync("upgrade", "finish"));
 
-        Assert.Contains("Start every member with the new release.", rejected.Error, StringComparison.Ordinal);
+        Assert.Contains("Start every member with the new release", rejected.Error, StringComparison.Ordinal);
         Assert.Contains("state version 21; no rollback is possible", done.Out, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Finish_at_the_previous_release_says_that_another_must_follow()
+    {
+        await using var node = await FakeNode.StartAsync();
+        var prompt = new Prompt { Endpoints = node.Url };
+        _ = node.On("POST", "/v1/cluster/upgrade", 200, $$"""{"stateVersion":{{UpgradeState.Floor}},"members":[]}""");
+
+        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("upgrade", "finish"));
+
+        Assert.Contains("Run this command again once all nodes run this release", prompt.Out, StringComparison.Ordinal);
     }
 }

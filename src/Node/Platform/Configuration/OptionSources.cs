@@ -105,7 +105,7 @@ internal sealed class OptionSources
                 var hint = NearestName.Hint(flag, OptionList.All.Select(known => known.Flag).Append("--check"));
                 _errors.Add(
                     flag.StartsWith('-')
-                        ? $"{flag} is not a known option{hint}"
+                        ? Unknown(flag, "option", hint)
                         : $"'{argument}' is an unexpected argument{hint}"
                 );
                 // Skip its value, if it has one, so that it is not reported as a second error.
@@ -179,7 +179,7 @@ internal sealed class OptionSources
             else
             {
                 var hint = NearestName.Hint(variable, OptionList.All.Select(known => known.Variable));
-                _errors.Add($"{variable} is not a known variable{hint}");
+                _errors.Add(Unknown(variable, "variable", hint));
             }
         }
     }
@@ -259,7 +259,7 @@ internal sealed class OptionSources
         )
         {
             var hint = NearestName.Hint(property.Name, OptionList.All.Select(known => known.Name));
-            _errors.Add($"{source} is not a known option{hint}");
+            _errors.Add(Unknown(source, "option", hint));
             return;
         }
 
@@ -309,4 +309,9 @@ internal sealed class OptionSources
                 return null;
         }
     }
+
+    // After an upgrade, an unknown name is more often a removed option than a typing error.
+    private static string Unknown(string name, string kind, string hint) =>
+        $"{name} is not a known {kind}{(hint is "" ? "." : hint)} If it worked before an upgrade, remove it: see the "
+        + "upgrade steps in CHANGELOG.md";
 }

@@ -6,6 +6,9 @@ namespace RaftCluster.Tests.Node.Platform.Configuration;
 
 public sealed class OptionReaderTests
 {
+    private const string IfRemoved =
+        " If it worked before an upgrade, remove it: see the upgrade steps in CHANGELOG.md";
+
     private const string Three =
         "n1=http://127.0.0.1:8001/127.0.0.1:7001,n2=http://127.0.0.1:8002/127.0.0.1:7002,n3=http://127.0.0.1:8003/127.0.0.1:7003";
 
@@ -258,10 +261,10 @@ public sealed class OptionReaderTests
             { "--data d", "--node is missing: this node's id: 1 to 64 letters, digits, '-', '_' or '.'" },
             { "--node n1", "--data is missing: where this node stores its data; created if it does not exist" },
             { "--node n/1 --data d", "--node 'n/1' is not a valid name: 1 to 64 letters, digits, '-', '_' or '.'" },
-            { "--node n1 --data d --nodes 3", "--nodes is not a known option; did you mean --node?" },
+            { "--node n1 --data d --nodes 3", "--nodes is not a known option; did you mean --node?" + IfRemoved },
             {
                 "--node n1 --data d --election-timeuot=1s",
-                "--election-timeuot is not a known option; did you mean --election-timeout?"
+                "--election-timeuot is not a known option; did you mean --election-timeout?" + IfRemoved
             },
             { "--node n1 --data d stray", "'stray' is an unexpected argument" },
             { "--node n1 --data d --node n2", "--node is specified twice" },
@@ -453,8 +456,8 @@ public sealed class OptionReaderTests
     public void Every_fault_is_told_not_only_the_first() =>
         Assert.Equal(
             [
-                "--bogus is not a known option",
-                "RAFT_DATTA is not a known variable; did you mean RAFT_DATA?",
+                "--bogus is not a known option." + IfRemoved,
+                "RAFT_DATTA is not a known variable; did you mean RAFT_DATA?" + IfRemoved,
                 "RAFT_NODE 'a b' is not a valid name: 1 to 64 letters, digits, '-', '_' or '.'",
                 "--data is missing: where this node stores its data; created if it does not exist",
                 "RAFT_WAIT 'x' is not a duration: a number and a unit: 500ms, 5s, 2m, 1h or 7d",
@@ -594,9 +597,9 @@ public sealed class OptionReaderTests
 
         Assert.Equal(
             [
-                $"\"nod\" in {file.Path} is not a known option; did you mean node?",
+                $"\"nod\" in {file.Path} is not a known option; did you mean node?" + IfRemoved,
                 $"\"wait\" in {file.Path} must be a string, a number or a boolean",
-                $"\"config\" in {file.Path} is not a known option; did you mean config?",
+                $"\"config\" in {file.Path} is not a known option; did you mean config?" + IfRemoved,
             ],
             Faulty(["--config", file.Path, "--node", "n1", "--data", "d"])
         );
