@@ -1,5 +1,4 @@
 using RaftCluster.Client;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 

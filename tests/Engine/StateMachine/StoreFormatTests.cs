@@ -1,6 +1,5 @@
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.StateMachine.Storage.Rocks;
 using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.StateMachine;

@@ -21,10 +21,28 @@ public sealed class FloorTests
 
         var rejected = await follower.SendAsync(method, target, body);
 
-        Assert.Equal((503, "not-applied"), (rejected.Status, rejected.Json.GetProperty("outcome").GetString()));
+        Assert.Equal((503, "not-applied"), (rejected.Status, rejected.Outcome));
         Assert.Contains("raftctl upgrade finish", rejected.Text, StringComparison.Ordinal);
         Assert.Equal(1, leader.Store.Applied.Revision);
         Assert.Equal("1", (await follower.SendAsync("GET", "/v1/kv/a")).Text);
+    }
+
+    [Theory]
+    [InlineData("PUT", "/v1/tables/t/rows/a?wait=50ms", """{"n":2}""")]
+    [InlineData("DELETE", "/v1/tables/t/rows/a?wait=50ms", null)]
+    [InlineData("PATCH", "/v1/tables/t/rows/a?ttl=2h&wait=50ms", null)]
+    public async Task Leaderless_table_serves_reads_and_takes_no_write(string method, string target, string? body)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{"ttl":"1h"}}""");
+        await node.SendAsync("PUT", "/v1/tables/t/rows/a", """{"n":1}""");
+        node.Consensus.StateVersion = Below;
+
+        var rejected = await node.SendAsync(method, target, body);
+
+        Assert.Equal((503, "not-applied"), (rejected.Status, rejected.Outcome));
+        Assert.Contains("state version 9", rejected.Text, StringComparison.Ordinal);
+        Assert.Equal("""{"n":1}""", (await node.GetAsync("/v1/tables/t/rows/a")).Text);
     }
 
     [Fact]

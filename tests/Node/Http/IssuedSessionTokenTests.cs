@@ -1,5 +1,4 @@
 using RaftCluster.Node.Core.Consistency;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Http;
 

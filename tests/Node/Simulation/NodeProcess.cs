@@ -2,7 +2,6 @@ using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Members;
 using RaftCluster.Node.Features.Leaderless;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Simulation;
 

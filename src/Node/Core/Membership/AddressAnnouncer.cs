@@ -1,7 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Membership;
 

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Core.Tables;

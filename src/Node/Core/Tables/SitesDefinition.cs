@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Core.Tables;

@@ -6,7 +6,6 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
 
 namespace RaftCluster.Node.Http;

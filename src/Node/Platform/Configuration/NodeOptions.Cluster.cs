@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Net;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Security;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Platform.Configuration;
 

@@ -178,7 +178,7 @@ internal sealed class RestoredAccess
         var changes = Reduced
             .Select(one => ChangeOf(one.Table, one.Name, one.Value))
             .Concat(RevokedAtSite().Select(one => ChangeOf(SystemTables.Revoked, one.Key, one.Value)));
-        ReadOnlyMemory<byte>[] transactions =
+        byte[][] transactions =
         [
             .. from ofTable in changes.GroupBy(change => change.Table)
             from some in ofTable.Chunk(Transaction.MaximumOperations)
@@ -189,11 +189,8 @@ internal sealed class RestoredAccess
             return;
         }
 
-        // The entry's format decides its rules. By the newest, a revocation is recorded for the other sites too.
         using var rows = RowStore.Open(_folder);
-        var (last, id) = (rows.Applied, RequestId.From(Guid.NewGuid()));
-        var entry = EntryCodec.ComposeEntryForVersion(EntryCodec.Format, id, last.Time, transactions);
-        rows.Apply(last.Index + 1, Math.Max(1, last.Term), entry);
+        RevisionRaise.Apply(rows, transactions);
         _hasAddedRevision = true;
     }
 

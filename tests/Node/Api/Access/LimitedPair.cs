@@ -3,7 +3,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Client;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Platform.Security;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Client;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Platform.Security;

@@ -114,6 +114,9 @@ public sealed class IncrementTests : IDisposable
     public async Task Values_that_go_over_many_pieces_come_out_whole()
     {
         using var store = RowStore.Open(_folder.Sub("store"));
+
+        // An increment has neither the store's format nor its timelines, which the first write sets.
+        store.Do(Entries.Put("first"));
         await BackupFiles.FullAsync(store, _folder.Sub("copy"), _folder.Sub("full"));
         foreach (
             var length in (int[])[BackupFormat.PieceBytes * 3, 1, BackupFormat.PieceBytes - 60, BackupFormat.PieceBytes]
@@ -122,7 +125,7 @@ public sealed class IncrementTests : IDisposable
             store.Do(Entries.Put($"{length}", new string('x', length)));
         }
 
-        await BackupFiles.IncrementAsync(store, 0, _folder.Sub("increment"));
+        await BackupFiles.IncrementAsync(store, 1, _folder.Sub("increment"));
         BackupFiles.Unpack(_folder.Sub("full"), _folder.Sub("restored"));
         Assert.Equal(store.Applied, BackupFiles.Replay(_folder.Sub("increment"), _folder.Sub("restored")));
         Same(_folder.Sub("store"), store, _folder.Sub("restored"));

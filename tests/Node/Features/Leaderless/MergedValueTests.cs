@@ -1,7 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.StateMachine.Replicas;
-using RaftCluster.StateMachine.Storage.Replicas;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 

@@ -1,5 +1,4 @@
 using CsCheck;
-using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
 using static RaftCluster.Tests.Node.Features.Sites.ModelSite;
 using static RaftCluster.Tests.StateMachine.Entries;

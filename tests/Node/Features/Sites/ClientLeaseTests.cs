@@ -1,5 +1,4 @@
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Sites;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using CsCheck;
-using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
 using static RaftCluster.Tests.Node.Features.Sites.ModelSite;
 using static RaftCluster.Tests.StateMachine.Entries;

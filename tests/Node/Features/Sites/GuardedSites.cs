@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Platform.Security;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 

@@ -1,6 +1,5 @@
-using RaftCluster.Node.Core.Identity;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Leases;
-using RaftCluster.Node.Features.Backups;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Sites;
@@ -225,7 +224,13 @@ public sealed class SharedExpiryTests
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         var (time, member) = (new ManualTime(), TestNode.Members(1)[0]);
-        var replaying = new TestConsensus(member, [member], eu.Store, time) { IsCutOff = true, Clock = time };
+        var replaying = new TestConsensus(member, [member], eu.Store, time)
+        {
+            IsCutOff = true,
+            Clock = time,
+            // The store follows the site's log, so the keeper's checkpoints must not be applied to it.
+            Answer = static _ => new Proposal.NotLeader(),
+        };
         await using var keeper = new LeaseService(replaying, eu.Store, time);
         keeper.Start();
         replaying.Lead();

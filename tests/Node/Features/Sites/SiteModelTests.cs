@@ -1,5 +1,4 @@
 using CsCheck;
-using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine.Sites;
 using static RaftCluster.Tests.StateMachine.Entries;
 

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine.Versions;
 using static RaftCluster.Tests.StateMachine.Entries;
 

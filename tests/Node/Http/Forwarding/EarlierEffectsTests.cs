@@ -34,20 +34,14 @@ public sealed class EarlierEffectsTests
     }
 
     [Theory]
-    [InlineData(Wait, "overloaded", true, "unknown")]
-    [InlineData(Wait, "overloaded", false, "not-applied")]
-    [InlineData(Wait, "held", true, "not-applied")]
-    [InlineData("/v1/tables/t", "overloaded", true, "unknown")]
-    [InlineData("/v1/kv/a", "overloaded", true, "not-applied")]
-    public async Task Refusal_by_an_earlier_release_may_follow_an_effect(
-        string target,
-        string nextError,
-        bool isEarlierRelease,
-        string outcome
-    )
+    [InlineData(Wait, "overloaded")]
+    [InlineData(Wait, "held")]
+    [InlineData("/v1/tables/t", "overloaded")]
+    [InlineData("/v1/kv/a", "overloaded")]
+    public async Task Refusal_by_a_former_leader_has_had_no_effect(string target, string nextError)
     {
         var members = TestNode.Members(2);
-        await using var leader = await StartRefusingLeaderAsync(members[0], isEarlierRelease, nextError);
+        await using var leader = await StartRefusingLeaderAsync(members[0], nextError);
         await using var follower = await TestNode.StartAsync(members[1], members);
         follower.Consensus.Leadership = new LeadershipInfo(Role.Follower, members[0], Term: 1);
 
@@ -58,7 +52,7 @@ public sealed class EarlierEffectsTests
             target == Wait ? [] : [Json]
         );
 
-        Assert.Equal((nextError, outcome), (response.Code, response.Outcome));
+        Assert.Equal((nextError, "not-applied"), (response.Code, response.Outcome));
     }
 
     [Theory]
@@ -83,7 +77,7 @@ public sealed class EarlierEffectsTests
     public async Task Subscription_change_that_may_be_saved_is_unknown(string action)
     {
         var members = TestNode.Members(2);
-        await using var next = await StartRefusingLeaderAsync(members[0], isEarlierRelease: false, "overloaded");
+        await using var next = await StartRefusingLeaderAsync(members[0], "overloaded");
         await using var node = await TestNode.StartAsync(members[1], members);
         node.Consensus.Lead();
         await node.SubscribeAsync();
@@ -105,7 +99,7 @@ public sealed class EarlierEffectsTests
     public async Task Renewal_that_fails_after_its_confirmation_is_unknown()
     {
         var members = TestNode.Members(2);
-        await using var next = await StartRefusingLeaderAsync(members[0], isEarlierRelease: false, "overloaded");
+        await using var next = await StartRefusingLeaderAsync(members[0], "overloaded");
         await using var confirming = await TestNode.LeaderAsync();
         await using var node = await TestNode.StartAsync(members[1], members);
         node.Consensus.Lead();
@@ -166,7 +160,7 @@ public sealed class EarlierEffectsTests
         $"/v1/leases/{(await node.SendAsync("PUT", "/v1/kv/a?ttl=1h", "v")).Json.Text("lease")}";
 
     /// <summary>Refuses the first forwarded request as a deposed leader does, and rejects the next.</summary>
-    private static async Task<WebApplication> StartRefusingLeaderAsync(Member at, bool isEarlierRelease, string next)
+    private static async Task<WebApplication> StartRefusingLeaderAsync(Member at, string next)
     {
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
@@ -180,7 +174,7 @@ public sealed class EarlierEffectsTests
             if (HttpMethods.IsPut(http.Request.Method) && Interlocked.Increment(ref writes) == 1)
             {
                 http.Response.Headers["Raft-Forward-Refused"] = "true";
-                http.Response.Headers["RaftCluster-Attempt"] = isEarlierRelease ? null : "not-applied";
+                http.Response.Headers["RaftCluster-Attempt"] = "not-applied";
             }
 
             var body = $$"""{"code":"{{next}}","detail":"nothing was done","outcome":"not-applied"}""";

@@ -53,13 +53,12 @@ public sealed class AppendTests
     }
 
     [Fact]
-    public void Append_is_encoded_in_format_4_as_documented()
+    public void Append_is_encoded_as_documented()
     {
         var append = new Operation.Append("kv", "a"u8.ToArray(), "xy"u8.ToArray(), "t", 256);
 
         var encoded = EntryCodec.EncodeTransaction(Transaction.Of(append));
 
-        Assert.Equal(4, EntryCodec.FormatOf(encoded));
         Assert.EndsWith(
             "2c" + "026b76" + "010061" + "0174" + "00010000" + "020000007879" + "0000",
             Convert.ToHexStringLower(encoded),

@@ -1,4 +1,3 @@
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.Subscriptions;
 
 namespace RaftCluster.Tests.Node.Http.Tables;

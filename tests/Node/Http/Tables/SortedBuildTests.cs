@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Api;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Indexes;
 using RaftCluster.Tests.StateMachine;
 

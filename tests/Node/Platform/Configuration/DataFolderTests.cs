@@ -83,7 +83,7 @@ public sealed class DataFolderTests : IDisposable
               "members": [
                 "n1=http://127.0.0.1:1/127.0.0.1:2"
               ],
-              "checksum": "5df94f89123eccce"
+              "checksum": "2dc50cc9a34a6a97"
             }
             """,
             File.ReadAllText(Path.Combine(Data, "identity.json"))

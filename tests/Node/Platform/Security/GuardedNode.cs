@@ -2,7 +2,6 @@ using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Platform.Security;

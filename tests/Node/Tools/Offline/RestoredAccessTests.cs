@@ -186,7 +186,10 @@ public sealed partial class RestoredAccessTests : IDisposable
         _live.Do(Put(Tokens, "tuesday", _writer.ToJson()), Put(SystemTables.Issuers, "id", IssuerOf("'deny':[]")));
         var (first, file) = await ArchiveAsync(_live, BackupFiles.Header);
         using var copy = RowStore.Open(_folder.Sub("copy"));
-        copy.Do(Entries.Put("a", "1"));
+
+        // The copy has a leader of its own, and so its own timeline.
+        var put = EntryCodec.EncodeTransaction(Entries.Put("a", "1"));
+        copy.Apply(copy.Applied.Index + 1, 2, EntryCodec.ComposeEntry(new(0, 7), copy.Applied.Time + 1, put));
         copy.Do(Entries.Put("a", "2"));
         var later = first.CreatedAt.AddHours(1);
         await ArchiveAsync(copy, first with { ClusterId = "2222222222222222", Epoch = 2, CreatedAt = later });

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Tools.Offline;

@@ -1,7 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
 

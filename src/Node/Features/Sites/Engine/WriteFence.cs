@@ -3,7 +3,6 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
 

@@ -1,5 +1,4 @@
 using RaftCluster.Node.Api;
-using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;

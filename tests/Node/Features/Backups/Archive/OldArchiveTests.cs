@@ -2,7 +2,6 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Archive;
 using RaftCluster.Node.Features.Backups.S3;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.Backups.Age;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.Node.Features.Backups.Archive.ArchivingNode;

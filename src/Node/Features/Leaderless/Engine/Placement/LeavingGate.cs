@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Shared;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Leaderless;
 

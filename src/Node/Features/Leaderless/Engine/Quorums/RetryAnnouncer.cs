@@ -1,5 +1,4 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Features.Leaderless;
