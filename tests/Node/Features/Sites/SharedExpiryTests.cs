@@ -199,8 +199,8 @@ public sealed class SharedExpiryTests
             time.Advance(TimeSpan.FromMicroseconds(DeadlineOf(site, "k")) - TimeSpan.FromSeconds(secondsToDeadline));
 
             // The cluster's clock counts. This machine's says 1970.
-            var (machine, member) = (new ManualTime(), TestNode.Members(1)[0]);
-            var leader = new TestConsensus(member, [member], site.Store, machine) { Clock = time };
+            var machine = new ManualTime();
+            var leader = ReadOnlyConsensus(site, machine, clock: time);
             await using var keeper = new LeaseService(leader, site.Store, machine);
             leader.Lead();
             keeper.Start();
@@ -223,14 +223,9 @@ public sealed class SharedExpiryTests
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
-        var (time, member) = (new ManualTime(), TestNode.Members(1)[0]);
-        var replaying = new TestConsensus(member, [member], eu.Store, time)
-        {
-            IsCutOff = true,
-            Clock = time,
-            // The store follows the site's log, so the keeper's checkpoints must not be applied to it.
-            Answer = static _ => new Proposal.NotLeader(),
-        };
+        var time = new ManualTime();
+        var replaying = ReadOnlyConsensus(eu, time, clock: time);
+        replaying.IsCutOff = true;
         await using var keeper = new LeaseService(replaying, eu.Store, time);
         keeper.Start();
         replaying.Lead();
@@ -328,4 +323,12 @@ public sealed class SharedExpiryTests
             is { } found
             ? ExpiryLeases.StoredExpiry(0, LeaseRecord.Read(found.Value.Span)).Deadline
             : 0;
+
+    /// <summary>A second consensus over a site's store, which must not apply a keeper's checkpoints to it.</summary>
+    private static TestConsensus ReadOnlyConsensus(TestNode site, TimeProvider machine, TimeProvider clock) =>
+        new(site.Self, [site.Self], site.Store, machine)
+        {
+            Clock = clock,
+            Answer = static _ => new Proposal.NotLeader(),
+        };
 }
