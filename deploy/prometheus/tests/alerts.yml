@@ -1579,7 +1579,7 @@ tests:
   - name: RaftClusterSiteRowsAtRisk stays quiet
     interval: 1m
     input_series:
-      - series: 'raftcluster_site_warning{job="raftcluster",instance="n1:8001",site="us",kind="old-version"}'
+      - series: 'raftcluster_site_warning{job="raftcluster",instance="n1:8001",site="us",kind="set-back"}'
         values: '1x20 stale'
     alert_rule_test:
       - eval_time: 30m

@@ -22,7 +22,7 @@ namespace RaftCluster.Node.Core.Identity;
 /// The id of the cluster that generated <paramref name="Id"/>. A restored cluster has another one, and generates a new
 /// site id.
 /// </param>
-/// <param name="Format">The newest of the <c>PageFormats</c> that it accepts from other sites.</param>
+/// <param name="Format">The <c>SiteFormat</c> that it accepts from other sites.</param>
 internal sealed record OwnSite(
     string Name,
     ulong Id,
