@@ -287,7 +287,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
     [Theory]
     [InlineData("", "Run 'raftctl upgrade finish' first.")]
     [InlineData("down", "Run 'raftctl upgrade finish' first.")]
-    [InlineData("old", "because of n3. Stop all nodes, and start them with this release. Or first upgrade to 0.8.0")]
+    [InlineData("old", "held back by n3. On 0.8.0, restart without --state-version")]
     public async Task Below_the_floor_it_starts_nothing_and_says_what_to_do(string state, string advice)
     {
         (_stateVersion, _nodes["n3"].State) = (UpgradeState.Floor - 1, state);
@@ -367,7 +367,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
             {"id":"c","node":"{{node.Id}}","role":"{{(
                 node.Id == _leader ? "leader" : "follower"
             )}}","leader":{{Leader()}},"term":3,
-            "version":"1.0.0","pid":7,"started":"{{started}}","drained":{{(drained ? "true" : "false")}},
+            "revision":9,"version":"1.0.0","pid":7,"started":"{{started}}","drained":{{(drained ? "true" : "false")}},
             {{(node.State == "rebuilding" ? "\"rebuilding\":\"its log was damaged\"," : "")}}
             "stateVersion":{{_stateVersion}},"ownStateVersion":{{UpgradeState.Floor - (node.State == "old" ? 1 : 0)}},
             "diskHealth":"{{(node.State == "stalled" ? "stalled" : "ok")}}",
