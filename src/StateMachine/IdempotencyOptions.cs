@@ -50,4 +50,11 @@ public sealed record ClientRequest(string Key, Hash128 Hash)
 /// This is 1 before an attempt is sent, and -1 once it is known to have had no effect. While the count is above 0, a
 /// retry first asks the row's former homes whether they have applied the write.
 /// </param>
-public readonly record struct SiteAttempt(ClientRequest? Original = null, long FirstTriedAt = 0, sbyte MarkerDelta = 0);
+public readonly record struct SiteAttempt(ClientRequest? Original = null, long FirstTriedAt = 0, sbyte MarkerDelta = 0)
+{
+    /// <summary>
+    /// Whether a receipt is replayed although the client reports no earlier attempt. A first attempt needs that too,
+    /// because it can arrive after its own retry. Every site sets it; entries that 0.8.0 has written lack it.
+    /// </summary>
+    public bool IsUnmarked { get; init; }
+}

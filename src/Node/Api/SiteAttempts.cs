@@ -5,7 +5,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Adds to a write's idempotency key what the state machine needs to recognize it after a failover.</summary>
+/// <summary>Adds to a write's idempotency key what the state machine needs to recognize it at another site.</summary>
 internal static class SiteAttempts
 {
     /// <summary>Like <see cref="Proposals.KeyOf"/>, with the <see cref="SiteAttempt"/>.</summary>
@@ -19,14 +19,16 @@ internal static class SiteAttempts
     {
         var key = Proposals.KeyOf(request, name, hash);
         var firstTriedAt = FirstTriedAt(request);
-        if (key is null || (firstTriedAt == 0 && !request.IsFromSite))
+        var isUnmarked = firstTriedAt == 0 && request.Node.Sites.Sessions.Self is not null;
+        if (key is null || (firstTriedAt == 0 && !isUnmarked && !request.IsFromSite))
         {
             return key;
         }
 
         // A site sends the key in its caller's namespace, which is then put into that of the site's token.
         original = request.IsFromSite ? original ?? new(name, hash) : null;
-        return key with { Attempt = new(original == key.Request ? null : original, firstTriedAt) };
+        var attempt = new SiteAttempt(original == key.Request ? null : original, firstTriedAt);
+        return key with { Attempt = attempt with { IsUnmarked = isUnmarked } };
     }
 
     /// <summary>Whether the client reports that an earlier attempt may have been applied.</summary>

@@ -22,6 +22,12 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
     private const byte WithKey = 1;
     private const byte WithAttempt = 2;
 
+    /// <summary>
+    /// "First tried at" of <see cref="SiteAttempt.IsUnmarked"/>. Nodes of 0.8.0 take it for a marked retry that is too
+    /// young to be in doubt, and so reach the same outcome.
+    /// </summary>
+    private const long Unmarked = long.MaxValue;
+
     internal static void Write(ByteWriter writer, IdempotencyOptions? key, ReadOnlySpan<Fence> fences)
     {
         var attempt = key?.Attempt ?? default;
@@ -47,7 +53,7 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
         {
             writer.Flag(attempt.Original is not null);
             attempt.Original?.Write(writer);
-            writer.I64(attempt.FirstTriedAt);
+            writer.I64(attempt.IsUnmarked ? Unmarked : attempt.FirstTriedAt);
             writer.U8(unchecked((byte)attempt.MarkerDelta));
         }
 
@@ -83,12 +89,15 @@ public sealed record TransactionEnvelope(IdempotencyOptions? Key, ImmutableArray
         return new TransactionEnvelope(key, fences.MoveToImmutable());
     }
 
-    private static SiteAttempt ReadAttempt(scoped ref SpanReader reader) =>
-        new(
+    private static SiteAttempt ReadAttempt(scoped ref SpanReader reader)
+    {
+        var attempt = new SiteAttempt(
             reader.Flag("has original") ? ClientRequest.Read(ref reader) : null,
             reader.I64("first tried at"),
             unchecked((sbyte)reader.U8("marker delta"))
         );
+        return attempt.FirstTriedAt == Unmarked ? attempt with { FirstTriedAt = 0, IsUnmarked = true } : attempt;
+    }
 
     private static IdempotencyOptions ReadKey(scoped ref SpanReader reader)
     {

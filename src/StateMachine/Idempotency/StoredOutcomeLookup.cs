@@ -7,8 +7,8 @@ namespace RaftCluster.StateMachine.Idempotency;
 /// </summary>
 /// <remarks>
 /// This cluster keeps the outcome of each such request under its key. If the request has written rows that other sites
-/// share, the outcome is <i>shared</i>: those sites get it as a <see cref="Receipt"/>. So a retry that a failover sends
-/// to another site is recognized there too. <see cref="FailoverWindow"/> says which requests may be such retries.
+/// share, the outcome is <i>shared</i>: those sites get it as a <see cref="Receipt"/>. So an attempt that reaches
+/// another site is recognized there too.
 /// </remarks>
 public static class StoredOutcomeLookup
 {
@@ -21,9 +21,9 @@ public static class StoredOutcomeLookup
         IdempotencyOptions options
     ) => Find(rows, options) is { } stored ? (stored.RequestHash, stored.Outcome) : null;
 
-    /// <summary>Whether proposing the request would replay a <see cref="Receipt"/>.</summary>
-    public static bool HasReceipt(this IRowReader rows, IdempotencyOptions options, FailoverWindow failovers) =>
-        failovers.MayCover(options.Attempt) && Receipt.Find(options, failovers, key => Find(rows, key)) is not null;
+    /// <summary>The outcome of the <see cref="Receipt"/> that the request would replay; null for none.</summary>
+    public static Outcome? FindReceipt(this IRowReader rows, IdempotencyOptions options, FailoverWindow failovers) =>
+        failovers.MayCover(options.Attempt) ? Receipt.Find(options, failovers, key => Find(rows, key)) : null;
 
     /// <summary>
     /// The outcome that applying a <see cref="KeyProbe"/> would have: the replay of an earlier attempt, or a rejection
@@ -37,10 +37,9 @@ public static class StoredOutcomeLookup
 
         // A local attempt that has written shared rows is final. Any other may have changed nothing, and been followed
         // by one that another site has applied. So that site's receipt comes first.
-        var failovers = FailoverWindow.Read(rows);
-        if (localAttempt is not { IsShared: true } && failovers.MayCover(options.Attempt))
+        if (localAttempt is not { IsShared: true })
         {
-            original = Receipt.Find(options, failovers, key => Find(rows, key)) ?? original;
+            original = rows.FindReceipt(options, FailoverWindow.Read(rows)) ?? original;
         }
 
         return original is not null ? new Outcome.Replayed(rows.Position.Revision, original)

@@ -38,16 +38,17 @@ public sealed class FailoverWindow
         new(FailoverRow.Of(rows.Get(SystemTables.Sites, SharedRows.FailoversKey, rows.Position.Revision)));
 
     /// <summary>Whether a request's receipt is looked up. Older entries do that only after a failover.</summary>
-    public bool MayCover(SiteAttempt attempt) => _until > 0 || attempt.FirstTriedAt != 0;
+    public bool MayCover(SiteAttempt attempt) => _until > 0 || attempt.FirstTriedAt != 0 || attempt.IsUnmarked;
 
     internal bool MayCover(SiteAttempt attempt, EntryRules rules) =>
         MayCover(rules.RecognizesMarkedRetries ? attempt : default);
 
     /// <summary>
-    /// Whether a request is a retry if another site has applied the same one at that time. Otherwise the sites' keys
-    /// are independent.
+    /// Whether a request gets the outcome of the same one that another site has applied at that time. Only the
+    /// unmarked requests in older entries depend on that time.
     /// </summary>
-    public bool Covers(SiteAttempt attempt, long appliedAt) => attempt.FirstTriedAt != 0 || appliedAt <= _until;
+    public bool Covers(SiteAttempt attempt, long appliedAt) =>
+        attempt.FirstTriedAt != 0 || attempt.IsUnmarked || appliedAt <= _until;
 
     /// <summary>Whether this site has always been the home of a row, or without a key, of the whole table.</summary>
     internal bool WasAlwaysHome(string? self, SharedTable table, byte[]? key)

@@ -18,6 +18,17 @@ public sealed class ReceiptFormatTests
     }
 
     [Fact]
+    public void Unmarked_attempt_is_written_as_a_retry_that_is_never_in_doubt()
+    {
+        var key = new IdempotencyOptions("key", new Hash128(5, 6), 7, 8);
+
+        Assert.Equal(
+            KeyProbe.Encode(key with { Attempt = new(FirstTriedAt: long.MaxValue) }),
+            KeyProbe.Encode(key with { Attempt = new() { IsUnmarked = true } })
+        );
+    }
+
+    [Fact]
     public void Receipt_keeps_its_bytes_in_pages_entries_and_the_store()
     {
         var stored = new StoredOutcome(9, Request.Hash, Written, StoredOutcome.SharedFormat);

@@ -1,5 +1,6 @@
 using RaftCluster.Client;
 using RaftCluster.Node.Features.Sites;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Idempotency;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.StateMachine.Storage;
@@ -119,6 +120,70 @@ public sealed class FailoverRetryTests : IDisposable
             );
     }
 
+    [Theory]
+    [InlineData(Sums)]
+    [InlineData(Newest)]
+    [InlineData(Homes)]
+    public async Task First_attempt_that_arrives_after_its_retry_is_replayed(string definition)
+    {
+        const string First = "Idempotency-Repeat: false";
+        const string Batch = $$"""{"items":[{"idempotencyKey":"item","then":[{{Add}}]}]}""";
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(definition, eu, us);
+        await AddAsync(eu, "a", Retry);
+        await eu.WriteAsync("POST", "/v1/batch", Batch, Retry);
+        await us.SeesAsync("k", """{"n":2}""");
+        await PartAsync(eu, us);
+
+        var batch = await us.SendAsync("POST", "/v1/batch", Batch, First, Patiently);
+
+        Assert.True(batch.Json.GetProperty("items")[0].GetProperty("replayed").GetBoolean());
+        Assert.Equal("true", (await AddAsync(us, "a", First))["Raft-Replayed"]);
+        Assert.Equal("""{"n":2}""", (await us.GetAsync(Counter)).Text);
+    }
+
+    [Fact]
+    public async Task Outcome_that_arrives_just_before_the_apply_is_replayed()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Sums, eu, us);
+        var isProposed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var mayApply = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var hasKey = new AsyncLocal<bool>();
+        us.Consensus.Proposing = transaction => hasKey.Value = KeyProbe.KeyOf(transaction.Span) is not null;
+        us.Consensus.BeforeProposal = () =>
+            hasKey.Value && isProposed.TrySetResult() ? mayApply.Task : Task.CompletedTask;
+        var late = AddAsync(us, "a", "Idempotency-Repeat: false");
+        await isProposed.Task;
+
+        await AddAsync(eu, "a");
+        await us.SeesAsync("k", """{"n":1}""");
+        mayApply.SetResult();
+
+        Assert.Equal("true", (await late)["Raft-Replayed"]);
+        Assert.Equal("""{"n":1}""", (await us.GetAsync(Counter)).Text);
+    }
+
+    [Fact]
+    public async Task Unmarked_retry_gets_its_reads_from_the_home_while_that_responds()
+    {
+        const string Reading = $$"""{"then":[{{Add}},{"op":"get","table":"t","key":"k"}]}""";
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync(Homes, eu, us);
+        await SendAsync();
+
+        var replayed = await SendAsync();
+        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu).Replace("http:", "https:", StringComparison.Ordinal));
+
+        Assert.Equal((200, "true"), (replayed.Status, replayed["Raft-Replayed"]));
+        Assert.Equal("applied", (await SendAsync()).Outcome);
+
+        Task<Answer> SendAsync() => us.SendAsync("POST", "/v1/txn", Reading, "Idempotency-Key: a", Patiently);
+    }
+
     [Fact]
     public async Task Retry_of_a_sum_waits_for_a_first_attempt_that_is_on_its_way()
     {
@@ -190,15 +255,14 @@ public sealed class FailoverRetryTests : IDisposable
     }
 
     [Fact]
-    public async Task Unmarked_keys_are_independent_until_a_failover()
+    public async Task Unmarked_request_is_replayed_before_and_after_a_failover()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await ShareAsync(Newest, eu, us);
         await AddAsync(eu, "a");
         await us.SeesAsync("k", """{"n":1}""");
-        await AddAsync(us, "a");
-        await eu.SeesAsync("k", """{"n":2}""");
+        Assert.Equal("true", (await AddAsync(us, "a"))["Raft-Replayed"]);
         const string Reading = $$"""{"then":[{{Add}},{"op":"get","key":"private"}]}""";
         await eu.WriteAsync("POST", "/v1/txn", Reading, "Idempotency-Key: b");
         string[] create = ["If-None-Match: *", "Idempotency-Key: c", Patiently];
@@ -213,7 +277,7 @@ public sealed class FailoverRetryTests : IDisposable
         var created = await us.SendAsync("PUT", $"{Table}/rows/new?ttl=1h", "{}", create);
         Assert.Equal((201, (await us.GetAsync($"{Table}/rows/new"))["ETag"]), (created.Status, created["ETag"]));
         await AddAsync(us, "c");
-        Assert.Equal("""{"n":4}""", (await us.GetAsync(Counter)).Text);
+        Assert.Equal("""{"n":3}""", (await us.GetAsync(Counter)).Text);
     }
 
     [Fact]

@@ -33,6 +33,9 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     /// <summary>Whether the marker counts this attempt.</summary>
     private bool _isCounted;
 
+    /// <summary>Whether it is a batch in which some item has no key.</summary>
+    private bool HasItemWithoutKey { get; init; }
+
     /// <summary>The keys of a single write or a transaction; null when it has none.</summary>
     public static HomeIdempotencyKeys? Of(RequestContext request, ReadOnlySpan<byte> body) =>
         request.Options.IdempotencyKey is { } key
@@ -64,7 +67,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             RequestHash = hash,
             Attempt = default,
         };
-        return new(marker, itemKeys);
+        return new(marker, itemKeys) { HasItemWithoutKey = itemKeys.Count < items.Length };
     }
 
     /// <summary>
@@ -87,13 +90,29 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     /// Whether this site decided the write itself, or has its receipt. A stored "not the home" is no decision.
     /// <c>HomeWrite</c> asks this first, then looks for the marker, and for a retry queries the former homes.
     /// </summary>
+    /// <remarks>
+    /// The home can do better than receipts that lack their results, or that cover only some items of a batch. So those
+    /// count only if the client may have left the home's site.
+    /// </remarks>
     public bool WasDecidedLocally(NodeServices node)
     {
         using var rows = node.Store.Read();
         var failovers = FailoverWindow.Read(rows);
         return OutcomeKeys.Any(key =>
                 rows.FindStoredOutcome(key) is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } }
-            ) || OutcomeKeys.All(key => rows.HasReceipt(key, failovers));
+            )
+            || OutcomeKeys.All(key =>
+                rows.FindReceipt(key, failovers) is { } receipt
+                && ((receipt is not Outcome.Failed && !HasItemWithoutKey) || MayHaveMoved(node))
+            );
+    }
+
+    /// <summary>Whether this site has a receipt for each key, with or without the results.</summary>
+    public bool HasReceipts(NodeServices node)
+    {
+        using var rows = node.Store.Read();
+        var failovers = FailoverWindow.Read(rows);
+        return OutcomeKeys.All(key => rows.FindReceipt(key, failovers) is not null);
     }
 
     /// <summary>Whether an earlier attempt of this request may have been applied, here or at another site.</summary>
@@ -103,7 +122,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     public bool MayHaveMoved(NodeServices node)
     {
         using var rows = node.Store.Read();
-        return FailoverWindow.Read(rows).Covers(OutcomeKeys[0].Attempt, rows.Position.Time);
+        return FailoverWindow.Read(rows).Covers(OutcomeKeys[0].Attempt with { IsUnmarked = false }, rows.Position.Time);
     }
 
     /// <summary>Finds the marker of an earlier attempt, or stores one if the write will go to another site.</summary>

@@ -260,7 +260,11 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             var rowBefore = FindRow(_route.Key);
             var reply = await SendAsync(site, when, lease, deadline);
             await WithdrawIfAsync(reply.IsDeclined, keys);
-            await RespondFromReplyAsync(site, reply, rowBefore, deadline);
+            await (
+                reply.IsDeclined && keys?.HasReceipts(request.Node) == true
+                    ? RespondLocallyAsync()
+                    : RespondFromReplyAsync(site, reply, rowBefore, deadline)
+            );
         }
         else if (
             rejection.Code == ProblemCode.PreconditionFailed
