@@ -50,7 +50,10 @@ internal static class ConfigurationCheck
 
     private static StartFault? CheckFolder(NodeOptions options, DataFolder folder, ILogger log)
     {
-        if ((StartChecks.ApplyFirstStart(ref options, folder) ?? StartChecks.Claim(options, folder, log)) is { } fault)
+        if (
+            (StartChecks.ApplyFirstStart(ref options, folder, log) ?? StartChecks.Claim(options, folder, log)) is
+            { } fault
+        )
         {
             return fault;
         }

@@ -241,6 +241,7 @@ internal sealed partial class NodeHost(
                 consensus.Core.Claim.Start();
             }
 
+            await using var mark = ClusterMark.Start(options.Mark, consensus);
             leases.Start();
             await using var tokens = TokenSweep.Start(api.Node);
             await using var indexes = new IndexBuilder(api.Node);

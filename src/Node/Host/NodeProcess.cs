@@ -187,7 +187,7 @@ internal static partial class NodeProcess
         TimeProvider time
     )
     {
-        if (StartChecks.ApplyFirstStart(ref options, folder) is { } forbidden)
+        if (StartChecks.ApplyFirstStart(ref options, folder, log) is { } forbidden)
         {
             return forbidden;
         }

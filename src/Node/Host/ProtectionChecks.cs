@@ -28,30 +28,30 @@ internal static partial class ProtectionChecks
             options.SpecifiedValues.Any(static option => option.Name is "http" or "members") && IsLoopback(options);
         var (last, next) = (folder.Identity.LastStart!, LastStart.Of(options));
         var dropped = string.Join(" and ", last.DroppedBy(next, asksForHttp));
-        if (dropped.Length == 0)
+        if (dropped.Length == 0 && (next.Authenticates || !last.MayHaveHadTokens))
         {
             return null;
         }
 
-        // An --insecure that was there before asks for nothing. A backup does not say, and the image always sets it.
-        var standing = last.Restored ? InsecureSource.Environment : last.InsecureFrom;
-        var isAsked = next.InsecureFrom > standing;
-        if (isAsked || IsLocalTestCopy(options, folder.Identity))
+        // An --insecure that was there before asks for nothing.
+        if (next.HasInsecureOption && !last.HasInsecureOption)
         {
-            LogDropped(log, options.Node, dropped, isAsked ? "--insecure" : "its loopback addresses");
+            LogDropped(log, options.Node, dropped.Length > 0 ? dropped : "the tokens that it may have had");
             return null;
         }
 
-        var remedy =
-            standing == InsecureSource.CommandLine
-                ? "the node needs --insecure anew, because it may have had that option already: start it once with the "
-                    + "protection and RAFT_INSECURE=true, but no --insecure. Then repeat this start, with "
-                    + "--insecure on the command line"
-                : "start the node with --insecure on its command line";
+        var lack =
+            dropped.Length > 0
+                ? $"was protected by {dropped}, which this start lacks: add what is missing"
+                : "is of an earlier release, which did not record whether it required tokens: add --admin-token-file";
+        var remedy = last.HasInsecureOption
+            ? "the node needs --insecure anew, because it has had that option already. Start it once with the "
+                + "protection and without --insecure, if necessary with --listen 127.0.0.1. Then start it with "
+                + "--insecure"
+            : "start the node once with --insecure";
         return new StartFault(
             ExitCode.Usage,
-            $"the data in {folder.Path} was protected by {dropped}, which this start lacks: add what is missing. To "
-                + $"turn that protection off, {remedy}"
+            $"the data in {folder.Path} {lack}. To run without that protection, {remedy}"
         );
     }
 
@@ -84,34 +84,16 @@ internal static partial class ProtectionChecks
                 + ", which this start lacks: add it. A node can turn that protection off only after it has caught up"
         );
 
-    /// <summary>Scripts test a backup by restoring it on loopback, where a new cluster needs no protection.</summary>
-    private static bool IsLocalTestCopy(NodeOptions options, NodeIdentity identity) =>
-        identity.LastStart is { Restored: true }
-        && !LastStart.IsRemote(identity.SelfIn(members: null))
-        && IsLoopback(options);
-
     private static bool IsLoopback(NodeOptions options) =>
         !LastStart.IsRemote(new Member(options.Node, options.Http, options.Peer))
         && IPAddress.IsLoopback(options.Listen ?? IPAddress.Loopback);
 
-    private static LastStart InferLastStart(NodeOptions options, DataFolder folder)
-    {
-        var last = AuditedStarts.Last(
+    private static LastStart InferLastStart(NodeOptions options, DataFolder folder) =>
+        AuditedStarts.Last(
             folder.Identity.SelfIn(folder.ReadMembers()),
             options.AuditLog ?? folder.PathOf(AuditLog.FileName)
         );
 
-        // The audit log does not name an option's source, but this start shows where the unit or the image sets it.
-        return
-            (last.InsecureFrom, LastStart.Of(options).InsecureFrom)
-                is (InsecureSource.CommandLine, InsecureSource.Environment)
-            ? last with
-            {
-                InsecureFrom = InsecureSource.Environment,
-            }
-            : last;
-    }
-
-    [LoggerMessage(47, LogLevel.Warning, "node {Node} no longer has {Options}, and starts because of {Reason}")]
-    private static partial void LogDropped(ILogger log, string node, string options, string reason);
+    [LoggerMessage(47, LogLevel.Warning, "node {Node} no longer has {Options}, and starts because of --insecure")]
+    private static partial void LogDropped(ILogger log, string node, string options);
 }

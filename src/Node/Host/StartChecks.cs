@@ -37,23 +37,34 @@ internal static partial class StartChecks
         return fault;
     }
 
-    /// <summary>With <c>--first-start never</c>, makes a new node join its other members.</summary>
-    public static StartFault? ApplyFirstStart(ref NodeOptions options, DataFolder folder)
+    /// <summary>
+    /// With <c>--first-start never</c> or a <see cref="ClusterMark"/>, makes a new node join its other members.
+    /// </summary>
+    public static StartFault? ApplyFirstStart(ref NodeOptions options, DataFolder folder, ILogger log)
     {
-        if (!folder.IsNew || options.FirstStart != FirstStart.Never)
+        var isNever = options.FirstStart == FirstStart.Never;
+        if (!folder.IsNew || options.Members.IsEmpty || !(isNever || File.Exists(options.Mark)))
         {
             return null;
         }
 
+        var (cause, undo) = isNever
+            ? ("--first-start never", "remove that option")
+            : ($"{options.Mark}, the mark of an existing cluster,", "delete the mark");
+        var forbidden = $"data directory {folder.Path} is empty, and {cause} forbids a new cluster";
+        var anew = $"To start an empty cluster on purpose, {undo} (docs/operate/members.md#starting-anew)";
         var others = options.Members.Select(static member => member.Url).Except([options.Http]);
         options = options with { Join = [.. options.Join.Union(others)], Members = [] };
-        return options.Join.IsEmpty
-            ? new StartFault(
+        if (options.Join.IsEmpty)
+        {
+            return new StartFault(
                 ExitCode.DataFolder,
-                $"data directory {folder.Path} is empty, and --first-start never forbids a new cluster: "
-                    + "mount its volume, restore a backup, or add --join"
-            )
-            : null;
+                $"{forbidden}: mount its volume, restore a backup, or add --join. {anew}"
+            );
+        }
+
+        LogOption(log, $"{forbidden}, so this node waits until it can join. {anew}");
+        return null;
     }
 
     /// <summary>Claims the folder, unless it is another node's, or had a protection that the options lack.</summary>

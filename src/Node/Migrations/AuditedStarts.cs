@@ -76,8 +76,7 @@ internal static class AuditedStarts
                 Listen = TextOf("listen"),
                 Production = "production".Equals(TextOf("profile"), StringComparison.OrdinalIgnoreCase),
                 Insecure = IsOn("insecure"),
-                // The log does not name an option's source, so assume the one that permits the least.
-                InsecureFrom = IsOn("insecure") ? InsecureSource.CommandLine : InsecureSource.None,
+                HasInsecureOption = IsOn("insecure"),
             }
         );
 

@@ -3,20 +3,6 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <summary>Where a start has <c>--insecure</c> from, in rising precedence.</summary>
-[JsonConverter(typeof(JsonStringEnumConverter<InsecureSource>))]
-public enum InsecureSource
-{
-    /// <summary>It is off.</summary>
-    None,
-
-    /// <summary>A variable or the configuration file.</summary>
-    Environment,
-
-    /// <summary>The command line.</summary>
-    CommandLine,
-}
-
 /// <summary>
 /// The options that protected a data directory when a node last started on it. The next start is checked against them,
 /// and the offline tools print them. A path is null if its option was not set, and <see cref="UnknownPath"/> if it was
@@ -66,15 +52,25 @@ public sealed record LastStart
     [JsonIgnore(Condition = IfUnset)]
     public bool Insecure { get; init; }
 
-    /// <summary>Where this start had <c>--insecure</c> from, whether it needed it or not.</summary>
+    /// <summary>How <see cref="HasInsecureOption"/> is stored. Any word means true.</summary>
     [JsonIgnore(Condition = IfUnset)]
-    public InsecureSource InsecureFrom { get; init; }
+    public string? InsecureFrom { get; init; }
 
-    /// <summary>Whether this is the record of a backup's node, and no node has started on the restored data.</summary>
-    [JsonIgnore(Condition = IfUnset)]
-    public bool Restored { get; init; }
+    /// <summary>Whether this start had <c>--insecure</c>, needed or not.</summary>
+    internal bool HasInsecureOption
+    {
+        get => InsecureFrom is not null;
+        // After a rollback, 0.8.0 must be able to read the word.
+        init => InsecureFrom = value ? "CommandLine" : null;
+    }
 
     internal bool Authenticates => AdminTokenFile is not null || TlsClientRequired;
+
+    /// <summary>
+    /// Whether the options are unknown, as for a backup from before 0.8.0, or a directory of that time without its
+    /// audit log. Whatever records a start's authentication records its profile too.
+    /// </summary>
+    internal bool MayHaveHadTokens => Production is null && !Authenticates;
 
     internal bool RequiresTls => TlsCert is not null && !TlsOptional;
 
@@ -97,12 +93,7 @@ public sealed record LastStart
             Listen = options.Listen?.ToString(),
             Production = options.IsProduction,
             Insecure = options.Insecure,
-            InsecureFrom = options switch
-            {
-                { Insecure: false } => InsecureSource.None,
-                { Specified.InsecureOnCommandLine: true } => InsecureSource.CommandLine,
-                _ => InsecureSource.Environment,
-            },
+            HasInsecureOption = options.Insecure,
         };
 
     /// <summary>What a node's URL alone shows: whether it has TLS.</summary>

@@ -43,7 +43,7 @@ public sealed record NodeIdentity
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Replica { get; init; }
 
-    /// <summary>Null before the first start, and in a file that does not record it yet.</summary>
+    /// <summary>Null in a file of an earlier release that does not record it.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public LastStart? LastStart { get; init; }
 
@@ -60,6 +60,7 @@ public sealed record NodeIdentity
             Peer = options.Peer.ToString(),
             Members = [.. options.Members.Select(Addresses.Format)],
             Replica = options.Replica,
+            LastStart = new LastStart().Then(LastStart.Of(options)),
         };
 
     /// <summary>

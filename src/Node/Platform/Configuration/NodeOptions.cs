@@ -21,9 +21,6 @@ public enum LogFormat : byte
 public sealed record SpecifiedOptions(bool Cluster, bool ClusterId, bool Http, bool Peer)
 {
     public static SpecifiedOptions All { get; } = new(Cluster: true, ClusterId: true, Http: true, Peer: true);
-
-    /// <summary>Whether <c>--insecure</c> is on the command line, rather than in the environment or a file.</summary>
-    public bool InsecureOnCommandLine { get; init; }
 }
 
 /// <summary>
@@ -58,6 +55,9 @@ public sealed partial record NodeOptions
 
     /// <summary>Which options were specified. The others are taken from the data folder, if it has them.</summary>
     public SpecifiedOptions Specified { get; init; } = SpecifiedOptions.All;
+
+    /// <summary>The file outside the data directory that exists once the cluster does; null if none is kept.</summary>
+    internal string? Mark { get; init; }
 
     /// <summary>The loaded certificates and tokens, once the node has read those files.</summary>
     internal NodeSecurity Security { get; init; } = NodeSecurity.None;

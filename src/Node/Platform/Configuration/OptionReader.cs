@@ -106,10 +106,9 @@ public sealed partial class OptionReader
                 ClusterId: IsSpecified("cluster-id"),
                 Http: IsSpecified("http"),
                 Peer: IsSpecified("peer")
-            )
-            {
-                InsecureOnCommandLine = _specified["insecure"] is { Source: "--insecure" },
-            },
+            ),
+            // Our unit and Compose files set it. It is not an option, which a node would reject after a rollback.
+            Mark = _environment["RAFTCLUSTER_MARK"] is string { Length: > 0 } mark ? Path.GetFullPath(mark) : null,
             SpecifiedAddresses = IsSpecified("members") ? members : [],
             SpecifiedMembers =
                 IsSpecified("members") && !members.IsEmpty ? [.. members.Select(member => member.Id)] : null,

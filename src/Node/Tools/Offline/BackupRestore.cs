@@ -278,7 +278,6 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             TlsClientRequired = backup.RequiresClientCertificates,
             AdminTokenFile = backup.RequiresTokens ? LastStart.UnknownPath : null,
             Production = backup.Production,
-            Restored = true,
         };
 
     private static void WriteAuditDetails(Utf8JsonWriter json, Restored restored)

@@ -15,7 +15,7 @@ internal static class StartCommands
     public static void Print(TextWriter output, string data, NodeIdentity identity)
     {
         var (self, first) = (identity.SelfIn(members: null), identity.LastStart ?? new LastStart());
-        if (first is { RequiresTls: true, AllowsRemote: false } && LastStart.IsRemote(self))
+        if (first.MayHaveHadTokens || (first is { RequiresTls: true, AllowsRemote: false } && LastStart.IsRemote(self)))
         {
             first = first with { AdminTokenFile = LastStart.UnknownPath };
         }

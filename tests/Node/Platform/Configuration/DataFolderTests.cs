@@ -261,6 +261,9 @@ public sealed class DataFolderTests : IDisposable
                 Cluster = "c",
                 ClusterId = 77,
             }
-        );
+        ) with
+        {
+            LastStart = null,
+        };
     }
 }
