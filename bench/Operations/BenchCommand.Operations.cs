@@ -18,7 +18,6 @@ internal static partial class BenchCommand
         );
         var rounds = Number("--rounds", "How often each operation is repeated.", 10_000, 0, 1_000_000);
         var megabytes = Number("--megabytes", "The size of the rows that are stored first.", 300, 0, 100_000);
-        var maxWork = Number("--max-write-work", "That option of the nodes; 0 for none.", 4_000, 0, 1_000_000);
         var maxWait = Number("--max-wait", "The milliseconds beyond which a wait is a stall.", 100, 1, 60_000);
         var roundsOnly = new Option<bool>("--rounds-only") { Description = "Leaves out the largest requests." };
         return WithNode(
@@ -27,17 +26,15 @@ internal static partial class BenchCommand
                 only,
                 rounds,
                 megabytes,
-                maxWork,
                 maxWait,
                 roundsOnly,
             },
             async (parsed, node, data, stop) =>
             {
-                string[] limit = parsed.GetValue(maxWork) is > 0 and var work ? ["--max-write-work", $"{work}"] : [];
                 await using var eu = new RaftServers(
                     node,
                     Path.Combine(data, "eu"),
-                    ["--site", "eu", "--webhook-allow", "127.0.0.1", .. limit]
+                    ["--site", "eu", "--webhook-allow", "127.0.0.1"]
                 );
                 await using var us = new RaftServers(node, Path.Combine(data, "us"), "--site", "us") { Count = 1 };
                 await eu.StartAsync(stop);

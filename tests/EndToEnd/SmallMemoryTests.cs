@@ -56,8 +56,8 @@ public sealed class SmallMemoryTests : ClusterTests
             await SendAsync(HttpMethod.Put, $"/v1/tables/t/rows/{row}", $$"""{"text":"{{text}}"}""");
         }
 
-        var patches = rows.Select(row => $$$"""{"op":"patch","table":"t","key":"{{{row}}}","value":{"n":1}}""");
-        await SendAsync(HttpMethod.Post, "/v1/txn", $$"""{"then":[{{string.Join(',', patches)}}]}""");
+        var puts = rows.Select(row => $$$"""{"op":"put","table":"t","key":"{{{row}}}","value":{"n":1}}""");
+        await SendAsync(HttpMethod.Post, "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""");
         await SendAsync(HttpMethod.Put, "/v1/tables/t/rows/behind", "{}");
 
         await Eventually.HoldsAsync(
@@ -67,7 +67,7 @@ public sealed class SmallMemoryTests : ClusterTests
             limit: TimeSpan.FromMinutes(10)
         );
         var last = await SendAsync(HttpMethod.Get, $"/v1/tables/t/rows/{rows[^1]}", at: other);
-        Assert.True(last.Text == $$"""{"text":"{{text}}","n":1}""");
+        Assert.True(last.Text == """{"n":1}""");
         AssertWithinMemory(Cluster);
         AssertWithinMemory(other);
 

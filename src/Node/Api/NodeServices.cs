@@ -71,8 +71,6 @@ internal class NodeServices
 
     public WriteMemoryLimits WriteMemoryLimits { get; } = new();
 
-    public MaxWriteWork MaxWriteWork { get; } = new();
-
     /// <summary>Enforces the limits of signed-in users on the bytes that they store.</summary>
     public StoredBytes StoredBytes { get; } = new();
 

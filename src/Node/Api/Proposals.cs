@@ -205,11 +205,8 @@ internal static class Proposals
         var plan = request.RejectionUnlessReplayed is { } pendingRejection
             ? Plan.Reject(pendingRejection)
             : Prepare(request, change);
-        var tooSlow = plan.Rejection is null
-            ? request.Node.MaxWriteWork.Reject(request.Node, change, plan.Transaction)
-            : null;
-        return plan.Rejection is not null || change.FreesHistory || tooSlow is not null
-            ? new ExaminedWrite(plan, tooSlow, IsLarge: false)
+        return plan.Rejection is not null || change.FreesHistory
+            ? new ExaminedWrite(plan, CapacityProblem: null, IsLarge: false)
             : WriteAdmission.Examine(
                 request,
                 plan,

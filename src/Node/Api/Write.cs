@@ -31,9 +31,6 @@ internal abstract class Change
     /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public virtual bool RemovesMany => false;
 
-    /// <summary>Whether <c>--max-write-work</c> applies, because the client can split it.</summary>
-    public virtual bool HasWorkLimit => false;
-
     /// <summary>Whether it may attach rows to an existing lease, whose end then removes them all at once.</summary>
     public virtual bool PutsOnLease => false;
 

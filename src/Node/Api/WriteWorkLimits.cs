@@ -30,6 +30,14 @@ internal static class WriteWorkLimits
             + "fewer or smaller ranges, or several requests"
     );
 
+    /// <summary>The error for a transaction whose <see cref="ParsedRows"/> exceed their limit.</summary>
+    public static Problem ParsesTooMuch { get; } =
+        new(
+            ProblemCode.TooLarge,
+            "this write would parse more than 4 MiB of stored rows, to change or compare their columns, and all other "
+                + "writes would wait for that; nothing was done: split it into several requests"
+        );
+
     /// <summary>The error for a write whose check was not scheduled in time.</summary>
     public static Problem Busy { get; } =
         new(
@@ -44,11 +52,16 @@ internal static class WriteWorkLimits
     /// Measures the transactions of a request, sharing time with other long reads, and records the result in
     /// <see cref="WriteCost.Work"/>. It charges the caller for the rows that are compared or rewritten.
     /// </summary>
+    /// <param name="batch">
+    /// The items that the transactions stand for; null for a single transaction. Each is told what it parses, because
+    /// that limit applies to an item, and not to the batch.
+    /// </param>
     /// <returns>Why they must not be proposed; null when they may.</returns>
     public static async ValueTask<Problem?> CheckAsync(
         RequestContext request,
         IReadOnlyList<Transaction> transactions,
-        Deadline deadline
+        Deadline deadline,
+        BatchItem[]? batch = null
     )
     {
         // This keeps ChargeAsync from measuring the write a second time.
@@ -84,9 +97,13 @@ internal static class WriteWorkLimits
         {
             // The maximum applies only to the part of the work that a short request can multiply (Limited), as by
             // naming one range a hundred times. Other limits bound the rest.
-            if (work.Limited > TransactionWork.Maximum || deadline.IsExpired)
+            problem =
+                deadline.IsExpired ? Busy
+                : work.Limited > TransactionWork.Maximum ? _tooMuch
+                : batch is null && work.Parsed is [{ IsTooMuch: true }] ? ParsesTooMuch
+                : null;
+            if (problem is not null)
             {
-                problem = deadline.IsExpired ? Busy : _tooMuch;
                 break;
             }
 
@@ -98,6 +115,11 @@ internal static class WriteWorkLimits
 
         await pace.EndAsync();
         Record(request, work, isRejected: problem is not null);
+        for (var at = 0; batch is not null && at < work.Parsed.Count; at++)
+        {
+            batch[at].Parsed = work.Parsed[at];
+        }
+
         if (isSampled)
         {
             request.Node.RowLengths.Record(isLong: work.ReadBytes / ReadBytesPerByte > WriteThrottle.Small);
@@ -146,12 +168,13 @@ internal static class WriteWorkLimits
 
     /// <summary>
     /// Like <see cref="CheckAsync"/>, for transactions that are only parsed. It first binds them: checks them against
-    /// their tables' definitions, and fills in defaults. One that fails that is skipped here, and rejected later.
+    /// their tables' definitions, and fills in defaults. One that fails that counts as empty, and is rejected later.
     /// </summary>
     public static ValueTask<Problem?> CheckInputsAsync(
         RequestContext request,
         IReadOnlyList<TransactionInput> inputs,
-        Deadline deadline
+        Deadline deadline,
+        BatchItem[]? batch = null
     )
     {
         request.Cost.Measure(WorkOfIndexes(request.Node.Store, inputs));
@@ -173,14 +196,15 @@ internal static class WriteWorkLimits
                     // Skip binding, which would hold the defaults of all rows in memory together.
                     transactions.Add(Transaction.Of([.. input.Then.Select(static operation => operation.Parsed)]));
                 }
-                else if (TransactionWrite.Bind(request, input, rows, out var transaction) is null)
+                else
                 {
-                    transactions.Add(transaction);
+                    var isValid = TransactionWrite.Bind(request, input, rows, out var transaction) is null;
+                    transactions.Add(isValid ? transaction : Transaction.Of());
                 }
             }
         }
 
-        return CheckAsync(request, transactions, deadline);
+        return CheckAsync(request, transactions, deadline, batch);
     }
 
     /// <summary>Measures and charges a transaction for <see cref="ChargeAsync"/>, without a maximum.</summary>

@@ -151,7 +151,7 @@ public static class KeyMemoryEstimate
     /// <summary>
     /// The memory needed to end the costliest of the leases that a transaction puts rows on, with those rows added.
     /// </summary>
-    internal static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long maxBytes)
+    private static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long maxBytes)
     {
         var rowsByLease = Growth
             .Flatten(transaction.Then.Concat(transaction.Else))

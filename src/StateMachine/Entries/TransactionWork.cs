@@ -47,6 +47,8 @@ public sealed class TransactionWork(IRowReader rows)
     // The range deletes so far. A later scan of such a range must skip the rows that they removed.
     private readonly List<Operation.DeleteRange> _deletes = [];
 
+    private readonly List<ParsedRows> _parsed = [];
+
     // The most tombstones that any one scan has skipped.
     private long _maxTombstones;
 
@@ -73,6 +75,9 @@ public sealed class TransactionWork(IRowReader rows)
 
     /// <summary>The length of the rows that are partly changed, as often as they are changed.</summary>
     public long ChangedBytes { get; private set; }
+
+    /// <summary>What each transaction parses, in the order in which they were added.</summary>
+    public IReadOnlyList<ParsedRows> Parsed => _parsed;
 
     /// <summary>Decodes a transaction; null for a single put or delete, and for the removal of a range.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without an envelope.</param>
@@ -105,8 +110,11 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>
     /// Counts a transaction lazily, one row per step of the enumeration, so that the caller can stop early.
     /// </summary>
-    public IEnumerable<bool> Add(Transaction transaction) =>
-        CountBranches(transaction.If, transaction.Then, transaction.Else);
+    public IEnumerable<bool> Add(Transaction transaction)
+    {
+        _parsed.Add(new ParsedRows());
+        return CountBranches(transaction.If, transaction.Then, transaction.Else);
+    }
 
     private static bool ScansRanges(
         ImmutableArray<Condition> conditions,
@@ -150,7 +158,7 @@ public sealed class TransactionWork(IRowReader rows)
     {
         IEnumerable<bool>[] parts =
         [
-            conditions.SelectMany(CountCondition),
+            conditions.SelectMany((_, at) => CountCondition(conditions, at)),
             then.SelectMany(CountOperation),
             otherwise.SelectMany(CountOperation),
         ];
@@ -163,18 +171,28 @@ public sealed class TransactionWork(IRowReader rows)
             }
 
             _replaced.Clear();
+            _parsed[^1].EndPart();
         }
     }
 
-    private IEnumerable<bool> CountCondition(Condition condition)
+    private IEnumerable<bool> CountCondition(ImmutableArray<Condition> conditions, int at)
     {
+        var condition = conditions[at];
+
         // A condition with an end applies to all rows of a range.
         if (condition.End is { } end)
         {
             return CountWholeRange(condition.Table, new KeyRange(condition.Key, end));
         }
 
-        ExaminedBytes += MarkAsRead(condition.Table, condition.Key).Length;
+        var row = MarkAsRead(condition.Table, condition.Key);
+        ExaminedBytes += row.Length;
+        var sharesParse = at > 0 && ConditionEvaluation.CountColumnsOfOneRow(conditions.AsSpan(at - 1, 2)) == 2;
+        if (IsParsed(condition) && !sharesParse)
+        {
+            _parsed[^1].Add(row, row.LongestValue);
+        }
+
         return CountValueRead(condition.Table, condition.Key, IsParsed(condition), growth: 0);
     }
 
@@ -197,7 +215,7 @@ public sealed class TransactionWork(IRowReader rows)
             Operation.Put put => CountPut(put),
             Operation.Upload upload => upload
                 .Writes.SelectMany(static write => write.Rows)
-                .SelectMany(row => CountRewrite(upload.Tables[row.Table].Name, row.Key, isParsed: true, growth: 0)),
+                .SelectMany(row => CountMerge(upload.Tables[row.Table].Name, row)),
             _ => [],
         };
 
@@ -209,6 +227,7 @@ public sealed class TransactionWork(IRowReader rows)
     {
         var row = GetOrAddRow(put.Table, put.Key);
         row.Length = Math.Max(row.Length, put.Value.Length);
+        row.RecordValue(put.Value.Length);
         if (!put.KeyIsRevision)
         {
             _replaced.Add(row);
@@ -225,7 +244,20 @@ public sealed class TransactionWork(IRowReader rows)
         var row = MarkAsRead(table, key);
         row.IsChanged = true;
         ChangedBytes += row.Length;
+        if (isParsed)
+        {
+            _parsed[^1].Add(row, row.LongestValue);
+        }
+
+        row.RecordValue(growth);
         return CountValueRead(table, key, isParsed, growth);
+    }
+
+    private IEnumerable<bool> CountMerge(string table, UploadRow uploaded)
+    {
+        var steps = CountRewrite(table, uploaded.Key, isParsed: true, growth: 0);
+        GetOrAddRow(table, uploaded.Key).RecordValue(uploaded.Value.Length);
+        return steps;
     }
 
     /// <summary>Counts one reading of a row's whole value. Only the repeats add to <see cref="Limited"/>.</summary>
@@ -254,7 +286,9 @@ public sealed class TransactionWork(IRowReader rows)
         row.IsRead = true;
         if (!row.HasStoredLength && !_replaced.Contains(row))
         {
-            row.Length = Math.Max(row.Length, rows.Get(table, key.Span, rows.Position.Revision)?.Value.Length ?? 0);
+            var stored = rows.Get(table, key.Span, rows.Position.Revision)?.Value.Length ?? 0;
+            row.Length = Math.Max(row.Length, stored);
+            row.RecordValue(stored);
             row.HasStoredLength = true;
         }
 
@@ -430,6 +464,12 @@ public sealed class TransactionWork(IRowReader rows)
         /// </summary>
         public long Length { get; set; }
 
+        /// <summary>
+        /// The length of its stored value, or of the longest one that was written to it. Unlike <see cref="Length"/>,
+        /// it does not add up patches, which mostly replace each other.
+        /// </summary>
+        public long LongestValue { get; private set; }
+
         public bool HasStoredLength { get; set; }
 
         public bool IsRead { get; set; }
@@ -439,5 +479,7 @@ public sealed class TransactionWork(IRowReader rows)
 
         /// <summary>Whether an operation changes a part of it, and so stores it again in full.</summary>
         public bool IsChanged { get; set; }
+
+        public void RecordValue(long length) => LongestValue = Math.Max(LongestValue, length);
     }
 }

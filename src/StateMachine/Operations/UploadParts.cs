@@ -49,6 +49,13 @@ public sealed record UploadSender(ReadOnlyMemory<byte> Key, long Number, Hash128
 {
     /// <summary>The token whose quota its outcome counts against; null for none.</summary>
     public DeviceQuota? Limit { get; init; }
+
+    /// <summary>Whether the upload would be applied, and is neither a retry nor out of step.</summary>
+    public bool IsNext(IRowReader rows)
+    {
+        var last = rows.Get(SystemTables.Devices, Key.Span, rows.Position.Revision);
+        return Number == (last is null ? 0 : DeviceRecord.Read(last.Value).Number) + 1;
+    }
 }
 
 /// <summary>How much of <see cref="SystemTables.Devices"/> one token may fill.</summary>

@@ -102,7 +102,7 @@ export class Remote {
       // The log checks a quota only for an upload that it has not applied.
       if (problem?.code === 'quota-exceeded') return { kind: 'rejected', code: problem.code, detail }
 
-      // These depend on the bytes alone, so an earlier attempt was rejected too.
+      // The cluster gives neither status if it has admitted an earlier attempt.
       if (status !== 400 && status !== 413) throw error
       return { kind: 'rejected', code: status === 400 ? 'malformed' : 'too-large', detail }
     }

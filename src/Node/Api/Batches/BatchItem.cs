@@ -46,6 +46,9 @@ internal sealed class BatchItem : Change
     /// <summary>Its place in the batch.</summary>
     public int Number { get; set; }
 
+    /// <summary>The stored rows that it parses; null unless the leader has measured them.</summary>
+    public ParsedRows? Parsed { get; set; }
+
     public override int? Part => Number;
 
     /// <summary>The item as a transaction.</summary>
@@ -94,23 +97,21 @@ internal sealed class BatchItem : Change
     /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public override bool RemovesMany => TransactionWrite.DeletesRange(_input);
 
-    public override bool HasWorkLimit => true;
-
     /// <summary>Whether it may attach rows to an existing lease, whose end then removes them all at once.</summary>
     public override bool PutsOnLease => TransactionWrite.NamesLease(_input);
 
     /// <summary>Builds the transaction to propose, on the leader.</summary>
-    public override Plan Prepare(RequestContext request) => PreparePlain() ?? TransactionWrite.Prepare(request, _input);
+    public override Plan Prepare(RequestContext request) =>
+        Parsed is { IsTooMuch: true }
+            ? Plan.Reject(WriteWorkLimits.ParsesTooMuch)
+            : PreparePlain() ?? TransactionWrite.Prepare(request, _input);
 
     /// <summary>
     /// Builds the transaction on a follower, which then forwards only that. Only a plain put or delete can be built
     /// there. For any other item the result is empty, and the leader gets the request itself.
     /// </summary>
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
-        // Only the leader can spread the items over entries that each stay within the limit.
-        request.Node.Options.MaxWriteWork > 0
-            ? default
-            : request.Node.WriteMemoryLimits.TransactionIfForwardable(request, PreparePlain()?.Transaction ?? default);
+        request.Node.WriteMemoryLimits.TransactionIfForwardable(request, PreparePlain()?.Transaction ?? default);
 
     /// <summary>The path of the failed operation in the request body; null when it has none.</summary>
     public override string? FieldOf(Outcome.Failed failed) => TransactionWrite.FieldOf(failed, _input);

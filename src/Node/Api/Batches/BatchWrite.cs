@@ -117,19 +117,19 @@ internal static class BatchWrite
         // stored row, so the check misses what earlier, unapplied items of this batch add. PendingGrowth bounds that
         // error to a quarter of the limit. It counts bytes, because an element takes at least one.
         var growth = new PendingGrowth(request.Node, SharedLimits.MaxItems / 4);
-        var workOfEntry = 0L;
+        var parsedByEntry = 0L;
         for (var at = 0; at < items.Length; at++)
         {
             // Three kinds of items wait until all earlier ones are applied:
-            // - one that would take their entry beyond --max-write-work;
+            // - one with which their entry would parse too much, so that other writes can run in between;
             // - a patch whose row has too many unapplied bytes (Add returns true);
             // - a large removal, which needs a log entry of its own. The later items then wait for it too.
             var isLarge = IsLargeRemoval(request, items[at]);
-            var work = MaxWriteWork.Measure(request, items[at]);
-            workOfEntry += work;
-            if (growth.Add(items[at]) || isLarge || workOfEntry > request.Node.Options.MaxWriteWork)
+            var parsed = items[at].Parsed?.Bytes ?? 0;
+            parsedByEntry += parsed;
+            if (growth.Add(items[at]) || isLarge || parsedByEntry > ParsedRows.MaxBytes)
             {
-                workOfEntry = work;
+                parsedByEntry = parsed;
                 request.Node.Consensus.ProposeDeferred();
                 await Task.WhenAll(decisions[..at]);
             }

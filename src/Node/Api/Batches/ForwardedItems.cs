@@ -22,7 +22,7 @@ internal sealed class ForwardedItems(BatchItem[] allItems, Decision[] allDecisio
     protected override async ValueTask<Result?> ProposeAsync(RequestContext request, Deadline deadline)
     {
         var inputs = Array.ConvertAll(Undecided, static item => item.Input);
-        if (await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline) is { } problem)
+        if (await WriteWorkLimits.CheckInputsAsync(request, inputs, deadline, Undecided) is { } problem)
         {
             return new Result.Rejected(problem);
         }

@@ -37,8 +37,6 @@ internal static class ProposalPath
 
         public override bool PutsOnLease => true;
 
-        public override bool HasWorkLimit => true;
-
         // A leader that gets the request itself may propose other transactions than this one, so the part is a hash.
         public override int? Part => (int)(XxHash3.HashToUInt64(transaction.Span) >> 34) + 1;
 

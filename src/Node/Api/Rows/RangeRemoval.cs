@@ -76,14 +76,13 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     /// <summary>Measures a range. Returns null when it is small enough for its rows to be removed one by one.</summary>
     internal static KnownSize? Measure(NodeServices node, string table, KeyRange range)
     {
-        var (store, maxWork) = (node.Store, node.Options.MaxWriteWork);
+        var store = node.Store;
         KnownSize counted;
         using (var rows = store.Read())
         {
             // Count only up to one row beyond the limit at first, which is enough to recognize a small range.
             var sample = rows.SizeOf(table, range, MaxRowsOneByOne + 1);
-            var isQuick = maxWork == 0 || WriteWork.OfRemoval(rows, table, sample) <= maxWork / 2;
-            if (isQuick && sample is { Rows: <= MaxRowsOneByOne, Bytes: <= MaxBytesOneByOne })
+            if (sample is { Rows: <= MaxRowsOneByOne, Bytes: <= MaxBytesOneByOne })
             {
                 return null;
             }

@@ -43,12 +43,6 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
 
     public override int? Part => IsStep ? null : 0;
 
-    public override bool HasWorkLimit => !IsStep;
-
-    /// <summary>Whether removing the rows one by one is more than <c>--max-write-work</c> allows.</summary>
-    public bool ExceedsWorkLimit(NodeServices node, IRowReader rows) =>
-        node.Options.MaxWriteWork is > 0 and var max && WriteWork.Exceeds(OneByOne, rows, max);
-
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? caller.Require(TableName, Range);
 

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal sealed class SharedRangeSteps(string table, KeyRange range)
 {
-    /// <summary>A range up to this size is removed in one revision, if the limit on work allows it.</summary>
+    /// <summary>A range up to this size is removed in one revision.</summary>
     private static readonly TableSize _maxWithoutSteps = new(Rows: 10_000, Bytes: 16 << 20);
 
     private static readonly TableSize _step = new(Rows: 1_000, Bytes: 4 << 20);
@@ -25,10 +25,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     {
         using var rows = request.ReadRows();
         return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { Definition.Sites.IsEmpty: false }
-            && (
-                EndOf(rows, range, _maxWithoutSteps) is not null
-                || new RangeWrite(table, range).ExceedsWorkLimit(request.Node, rows)
-            );
+            && EndOf(rows, range, _maxWithoutSteps) is not null;
     }
 
     /// <summary>Proposes the steps. Only the last one stores its outcome under the request's idempotency key.</summary>
@@ -121,15 +118,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     private ReadOnlyMemory<byte>? EndOfStep(RequestContext request, KeyRange rest)
     {
         using var rows = request.ReadRows();
-        for (var size = _step; ; size = size with { Rows = size.Rows / 2 })
-        {
-            var end = EndOf(rows, rest, size);
-            var step = new RangeWrite(table, rest with { End = end ?? rest.End });
-            if (size.Rows == 1 || !step.ExceedsWorkLimit(request.Node, rows))
-            {
-                return end;
-            }
-        }
+        return EndOf(rows, rest, _step);
     }
 
     private Problem PartlyRemoved(Problem why) =>

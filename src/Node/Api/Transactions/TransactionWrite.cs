@@ -20,8 +20,6 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public override bool RemovesMany => DeletesRange(input);
 
-    public override bool HasWorkLimit => true;
-
     public override int? Part => 0;
 
     public override Problem? Authorize(RequestContext request, Caller caller) =>

@@ -32,6 +32,7 @@ internal sealed class DevicesFeature : IFeature
     {
         var counts = new UploadCounts();
         node.Add(counts);
+        node.Add(new UploadLimit());
 
         var metrics = node.Diagnosis.Metrics;
         metrics.Add(metrics.Define(Series), counts);

@@ -1,9 +1,11 @@
 using System.Collections.Concurrent;
 using System.Net;
+using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using RaftCluster.Node.Features.Sites;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
@@ -98,9 +100,11 @@ public sealed class DeltaLinkTests
         await MeetAsync(eu, us);
         var patches = Enumerable
             .Range(0, Rows)
-            .Select(static at => $$$"""{"op":"patch","table":"t","key":"r{{{at}}}","value":{"n":1}}""");
+            .Select(static at => Encoding.UTF8.GetBytes($"r{at}"))
+            .Select(static key => new Operation.Patch("t", key, """{"n":1}"""u8.ToArray(), MustExist: true));
 
-        await eu.WriteAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', patches)}}]}""");
+        // A request may not parse so much.
+        await ProposeAsync(eu, [.. patches]);
 
         await us.SeesAsync("r0", Row(1, length: 500_000));
         var rows = us.RowsOf().FindAll(static row => row.Key.Span[0] == 'r');

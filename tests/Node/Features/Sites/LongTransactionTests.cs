@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Text;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
@@ -115,18 +116,20 @@ public sealed class LongTransactionTests
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
-        var patches = await PutLongRowsAsync(eu);
+        await PutLongRowsAsync(eu, 2 * Rows);
+        var puts = Enumerable.Range(0, 2 * Rows).Select(static row => IndexedTable.PutOf($"{row}", "{}"));
+        var replacement = $$"""{"then":[{{string.Join(',', puts)}}]}""";
         await MeetAsync(eu, us);
         us.Consensus.MaxCost = 100 << 20;
         await MeetAsync(eu, us);
 
-        var rejected = await eu.SendAsync("POST", "/v1/txn", patches);
+        var rejected = await eu.SendAsync("POST", "/v1/txn", replacement);
         Assert.Equal(507, rejected.Status);
         Assert.Contains("the disks of the site us", rejected.Text, StringComparison.Ordinal);
 
         us.Consensus.MaxCost = null;
         await MeetAsync(eu, us);
-        await eu.WriteAsync("POST", "/v1/txn", patches);
+        await eu.WriteAsync("POST", "/v1/txn", replacement);
     }
 
     [Fact]
@@ -148,25 +151,23 @@ public sealed class LongTransactionTests
         Assert.Throws<ExpectationException>(() => SiteChange.ReadAll(cutShort).ToList());
     }
 
+    /// <summary>Proposes the patches directly, because a request may not parse so much.</summary>
     private static async Task<long> PatchLongRowsAsync(TestNode site)
     {
-        var answer = await site.SendAsync("POST", "/v1/txn", await PutLongRowsAsync(site), "Raft-Wait: 60s");
-        Assert.Equal(200, answer.Status);
-        return answer.Json.GetProperty("revision").GetInt64();
+        await PutLongRowsAsync(site, Rows);
+        await ProposeAsync(site, [.. Enumerable.Range(0, Rows).Select(static row => PatchOf($"{row}"))]);
+        return site.RowsOf()[0].Revision;
+
+        static Operation.Patch PatchOf(string key) =>
+            new("t", Encoding.UTF8.GetBytes(key), """{"n":1}"""u8.ToArray(), MustExist: true);
     }
 
-    /// <returns>A transaction that patches them all.</returns>
-    private static async Task<string> PutLongRowsAsync(TestNode site)
+    private static async Task PutLongRowsAsync(TestNode site, int count)
     {
-        for (var row = 0; row < Rows; row++)
+        for (var row = 0; row < count; row++)
         {
-            await site.SetAsync($"{row}", $$"""{"text":"{{new string((char)('a' + row), 700_000)}}"}""");
+            await site.SetAsync($"{row}", $$"""{"text":"{{new string((char)('a' + (row % 26)), 700_000)}}"}""");
         }
-
-        var patches = Enumerable
-            .Range(0, Rows)
-            .Select(static row => $$$"""{"op":"patch","table":"t","key":"{{{row}}}","value":{"n":1}}""");
-        return $$"""{"then":[{{string.Join(',', patches)}}]}""";
     }
 
     private static IEnumerable<ulong> ValuesOf(TestNode site) =>

@@ -105,44 +105,16 @@ public sealed class SharedFeedTests
         }
     }
 
-    [Theory]
-    [InlineData(5, 1)]
-    [InlineData(50, 4)]
-    public async Task Range_goes_in_steps_that_fit_the_limit_on_work(int count, int revisions)
-    {
-        await using var eu = await StartAsync("eu", static options => options with { MaxWriteWork = 60 });
-        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"]}""");
-        for (var key = 0; key < count; key++)
-        {
-            await eu.SetAsync($"k{key}", "{}");
-        }
-
-        var before = eu.Store.Applied.Revision;
-        var answer = await DeleteAsync();
-
-        Assert.Equal((200, before + revisions), (answer.Status, answer.Revision));
-        Assert.Equal(count, answer.Json.GetProperty("deleted").GetInt32());
-        Assert.Empty(eu.RowsOf());
-        Assert.Equal(answer.Text, (await DeleteAsync()).Text);
-
-        Task<Answer> DeleteAsync() =>
-            eu.SendAsync("DELETE", $"{Table}/rows?prefix=k", null, "Raft-Wait: 60s", "Idempotency-Key: once");
-    }
-
-    [Theory]
-    [InlineData("""{"":"eu","k9":"us"}""", 503, 50)]
-    [InlineData("""{"":"us","k":"eu","k9":"us"}""", 503, 50)]
-    [InlineData("""{"":"us","k0":"eu","k1":"eu","k2":"eu","k3":"eu"}""", 503, 50)]
+    [Theory, Long]
+    [InlineData("""{"":"eu","k9":"us"}""", 503, 10_001)]
+    [InlineData("""{"":"us","k":"eu","k9":"us"}""", 503, 10_001)]
+    [InlineData("""{"":"us","k0":"eu","k1":"eu","k2":"eu","k3":"eu"}""", 503, 10_001)]
     [InlineData("""{"":"us","k":"eu","k9x":"us"}""", 200, 0)]
     public async Task Range_in_steps_checks_all_homes_before_the_first(string homes, int status, int left)
     {
-        await using var eu = await StartAsync("eu", static options => options with { MaxWriteWork = 60 });
+        await using var eu = await StartAsync("eu");
         await eu.WriteAsync("PUT", Table, "{}");
-        for (var key = 0; key < 50; key++)
-        {
-            await eu.SetAsync($"k{key}", "{}");
-        }
-
+        await eu.FillAsync("k", 10_001, static _ => "{}");
         await eu.WriteAsync("PUT", Table, $$"""{"sites":["eu","us"],"conflicts":"home","home":{{homes}}}""");
 
         var answer = await eu.SendAsync("DELETE", $"{Table}/rows?prefix=k", null, "Raft-Wait: 60s");

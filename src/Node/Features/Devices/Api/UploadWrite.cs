@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-using System.Text.Json;
 using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
 
@@ -55,13 +53,10 @@ internal sealed class UploadWrite(UploadInput input) : Write
     {
         _space!.Release();
         using var rows = request.ReadRows();
-        var maxWork = request.Node.Options.MaxWriteWork;
-        if (Exceeds(maxWork) && (input.Sender is not { } sender || WriteWork.IsNextUpload(sender, rows)))
-        {
-            return Plan.Reject(MaxWriteWork.TooSlow(maxWork));
-        }
-
-        return Plan.Propose(EntryCodec.EncodeTransaction(new UploadBinding(request, input, rows, _space).Bind()));
+        var transaction = new UploadBinding(request, input, rows, _space).Bind();
+        return request.Node.Get<UploadLimit>().Admit(request.Node.Store, input, transaction)
+            ? Plan.Propose(EntryCodec.EncodeTransaction(transaction))
+            : Plan.Reject(WriteWorkLimits.ParsesTooMuch);
     }
 
     public override Result Conclude(RequestContext request, Outcome outcome)
@@ -69,6 +64,11 @@ internal sealed class UploadWrite(UploadInput input) : Write
         if (outcome is not Outcome.Transacted { Results: [OperationResult.Uploaded uploaded] })
         {
             throw Expect.Unhandled(outcome);
+        }
+
+        if (input.Sender is { } sender)
+        {
+            request.Node.Get<UploadLimit>().Forget(sender);
         }
 
         // A device that got no response sends the same upload again. Such a replay changes nothing, is not counted in
@@ -89,23 +89,6 @@ internal sealed class UploadWrite(UploadInput input) : Write
             UploadState.Replayed => new Uploaded(uploaded.FirstRevision, input.Writes, uploaded.Rejected),
             _ => new Result.Rejected(OutOfStep(uploaded) with { Revision = outcome.Revision }),
         };
-    }
-
-    /// <summary>
-    /// A device splits a rejected upload and reuses its number. So every attempt must get the same verdict, which
-    /// therefore ignores the stored rows. A single write always passes, because the device would have to discard it.
-    /// </summary>
-    private bool Exceeds(int maxWork)
-    {
-        if (maxWork == 0 || input.Writes.Length <= 1)
-        {
-            return false;
-        }
-
-        var rows = input.Writes.SelectMany(static write => write.Rows).ToList();
-        return WriteWork.OfUpload(rows.Count, rows.Sum(static row => Length(row.Base) + Length(row.Value))) > maxWork;
-
-        static int Length(JsonElement? json) => json is { } value ? JsonMarshal.GetRawUtf8Value(value).Length : 0;
     }
 
     private static Problem OutOfStep(OperationResult.Uploaded last) =>
