@@ -12,7 +12,6 @@ internal static class CommonChecks
         "strict-addresses",
         "strict-homes",
         "strict-takeover",
-        "strict-revocation",
         "protect-columns",
         "unique-ids",
     ];

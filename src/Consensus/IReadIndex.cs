@@ -13,6 +13,13 @@ public interface IReadIndex
     /// </returns>
     ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation);
 
+    /// <summary>
+    /// Asks the voters, for a node without a leader, whether it has applied every change of tokens, roles and issuers
+    /// that was committed before this call. Calls must not overlap.
+    /// </summary>
+    /// <returns>False if no majority has shown that before the cancellation.</returns>
+    Task<bool> ConfirmAccessAsync(CancellationToken cancellation) => Task.FromResult(false);
+
     /// <summary>Waits until the entry at <paramref name="index"/> is applied here.</summary>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     ValueTask WaitForAppliedAsync(long index, CancellationToken cancellation);

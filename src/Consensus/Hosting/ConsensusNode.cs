@@ -1,6 +1,8 @@
 using Microsoft.AspNetCore.Connections;
 using RaftCluster.Node.Consensus.Members;
+using RaftCluster.Node.Consensus.Reads;
 using RaftCluster.Node.Consensus.Snapshots;
+using RaftCluster.Node.Consensus.Voting;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -14,6 +16,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 {
     private readonly ConsensusOptions _options;
     private readonly ConsensusParts _parts;
+    private readonly AccessPoll _accessPoll;
 
     private ConsensusNode(
         ConsensusOptions options,
@@ -25,6 +28,13 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     {
         _options = options;
         _parts = new ConsensusParts(options, storage, stop, loggers, time);
+        _accessPoll = new AccessPoll(
+            ((ICoreStorage)storage).Log,
+            Core.Peers,
+            storage.Rows,
+            isIntact: () => Core.Rebuild.Disk == DiskState.Intact,
+            floor: () => Core.RollbackDetector.Floor
+        );
     }
 
     /// <summary>Creates a node from its storage.</summary>
@@ -208,6 +218,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     public ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation) =>
         Core.ReadIndex.ConfirmLeadershipAsync(cancellation);
+
+    public Task<bool> ConfirmAccessAsync(CancellationToken cancellation) => _accessPoll.ConfirmAsync(cancellation);
 
     public ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation) =>
         Core.ChangeMembersAsync(change, cancellation);

@@ -63,6 +63,9 @@ internal class NodeServices
     /// <summary>Identifies callers; null when no tokens are required.</summary>
     public Authenticator? Authenticator { get; init; }
 
+    public AccessProof AccessProof =>
+        field ?? Interlocked.CompareExchange(ref field, new AccessProof(this), comparand: null) ?? field;
+
     /// <summary>Serves tables without a leader; null where there can be none.</summary>
     public ILeaderlessTables? Leaderless { get; set; }
 

@@ -50,9 +50,18 @@ internal static class ConflictRequests
             return;
         }
 
+        if (
+            table!.Definition.Leaderless is not null
+            && await request.Node.AccessProof.CheckAsync(request, table, writes: false) is { } unproven
+        )
+        {
+            await request.RejectAsync(unproven);
+            return;
+        }
+
         // The page starts no earlier than the prefix.
         start = prefix.AsSpan().SequenceCompareTo(start) > 0 ? prefix : start;
-        await WithReservedMemoryAsync(request, () => RespondWithPageAsync(request, table!, prefix, start, limit));
+        await WithReservedMemoryAsync(request, () => RespondWithPageAsync(request, table, prefix, start, limit));
     }
 
     /// <summary>

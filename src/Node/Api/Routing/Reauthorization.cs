@@ -22,23 +22,6 @@ internal readonly record struct AccessMark(long Term, long Index)
 /// </summary>
 internal static class Reauthorization
 {
-    /// <summary>Long enough for an election, which a leaderless table should not notice.</summary>
-    private static readonly TimeSpan _maxStaleness = TimeSpan.FromSeconds(10);
-
-    /// <summary>Enforces <c>--strict-revocation</c> for a request that no leader checks.</summary>
-    /// <returns>The error; null if the request may go on.</returns>
-    public static Problem? RejectIfStale(RequestContext request) =>
-        request.AuthorizedAt != AccessMark.Final && WhyTokensAreRejected(request.Node) is { } why
-            ? new Problem(ProblemCode.NotCaughtUp, $"{why}; try another node", "Authorization") { Retryable = true }
-            : null;
-
-    /// <summary>Why the node accepts no revocable token for leaderless tables now; null if it does.</summary>
-    public static string? WhyTokensAreRejected(NodeServices node) =>
-        !node.Options.StrictRevocation || node.Authenticator is null || node.Freshness.Staleness <= _maxStaleness
-            ? null
-            : "this node has not caught up with a leader recently, so it can't tell whether a token was revoked "
-                + "(--strict-revocation)";
-
     /// <summary>Checks the caller again, unless the current leader has checked it against current rows.</summary>
     /// <returns>The error; null if the request may go on.</returns>
     public static ValueTask<Problem?> CheckAsync(RequestContext request, Deadline deadline) =>
@@ -61,7 +44,14 @@ internal static class Reauthorization
             return Forwarding.TimedOut(request);
         }
 
-        if (node.Store.AccessIndex <= request.AuthorizedAt.Index)
+        return CheckAgainstLocalRows(request);
+    }
+
+    /// <summary>Checks the caller again, if this node has applied a change of access since it was admitted.</summary>
+    /// <returns>The error; null if the request may go on.</returns>
+    public static Problem? CheckAgainstLocalRows(RequestContext request)
+    {
+        if (request.Node.Store.AccessIndex <= request.AuthorizedAt.Index)
         {
             return null;
         }

@@ -11,6 +11,7 @@ internal static class HealthPages
 
     private const string Leaderless = "leaderless";
     private const string Redundant = "redundant";
+    private const string Revocation = "revocation";
     private const string Speed = "speed";
     private const string Strict = "strict";
 
@@ -53,9 +54,9 @@ internal static class HealthPages
                 var checks = leaderless
                     ? health.LeaderlessChecks(probesDisk)
                     : health.Checks(probesDisk, maxStaleness, isStrict);
-                if (leaderless && call.Api.Options.StrictRevocation)
+                if (leaderless && call.Api.Authenticator is not null && !excluded.Contains(Revocation))
                 {
-                    checks = [.. checks, new("revocation", Reauthorization.WhyTokensAreRejected(call.Api))];
+                    checks = [.. checks, new(Revocation, await call.Api.AccessProof.WhyNotReadyAsync())];
                 }
 
                 if (withSpeed)

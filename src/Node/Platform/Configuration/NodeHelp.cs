@@ -41,7 +41,7 @@ internal static class NodeHelp
             "first-start strict-removal strict-addresses promote replace-dead-voters replica forget-replicas cluster "
                 + "cluster-id"
         ),
-        ("Who may connect", "tls- join-token-file strict-revocation insecure"),
+        ("Who may connect", "tls- join-token-file insecure"),
         ("Who leads", "election-timeout heartbeat-interval failover priority max-clock-skew accept-history-time"),
         (
             "Requests",

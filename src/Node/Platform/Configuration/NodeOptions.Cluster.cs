@@ -178,12 +178,6 @@ public sealed partial record NodeOptions
     )]
     public string? JoinTokenFile { get; init; }
 
-    [SwitchOption(
-        "strict-revocation",
-        "accept no tokens for leaderless tables while this node may be more than 10 s behind the leader"
-    )]
-    public bool StrictRevocation { get; init; }
-
     [SwitchOption("insecure", "listen on addresses other than loopback without TLS or without tokens")]
     public bool Insecure { get; init; }
 

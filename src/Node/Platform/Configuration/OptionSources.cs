@@ -26,7 +26,7 @@ internal sealed class OptionSources
     /// </summary>
     private const string ProductionProfile =
         "--first-start=all --max-write-work=5000 --protect-columns --strict-addresses --strict-homes --strict-removal "
-        + "--strict-revocation --strict-takeover --unique-ids";
+        + "--strict-takeover --unique-ids";
 
     private readonly Dictionary<string, SpecifiedValue> _specified = [];
     private readonly List<string> _errors;

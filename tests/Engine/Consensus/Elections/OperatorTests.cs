@@ -45,6 +45,29 @@ public sealed class OperatorTests
     }
 
     [Fact]
+    public async Task Without_a_leader_only_a_majority_with_no_newer_entry_confirms_access()
+    {
+        await using var cluster = await TestCluster.StartAsync(
+            3,
+            options => options with { Failover = FailoverMode.Manual }
+        );
+        await cluster.ElectFirstAsync("n1", Cancellation);
+        await DoneAsync(cluster["n1"], "a");
+        await cluster["n3"].WaitForRevisionAsync(1, Cancellation);
+        await cluster.StopAsync("n3");
+        await DoneAsync(cluster["n1"], "b");
+        await cluster["n2"].WaitForRevisionAsync(2, Cancellation);
+        await cluster.StopAsync("n1");
+        Assert.False(await cluster["n2"].ConfirmAccessAsync(Cancellation));
+
+        await cluster.StartAsync("n3");
+
+        await Eventually.HoldsAsync("n3 agrees with n2", () => cluster["n2"].ConfirmAccessAsync(Cancellation));
+        Assert.False(await cluster["n3"].ConfirmAccessAsync(Cancellation));
+        Assert.All(cluster.Nodes, node => Assert.Equal(Role.Follower, node.Status.Role));
+    }
+
+    [Fact]
     public async Task With_manual_failover_a_leader_can_hand_over()
     {
         await using var cluster = await TestCluster.StartAsync(

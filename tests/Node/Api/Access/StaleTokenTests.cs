@@ -69,29 +69,33 @@ public sealed class StaleTokenTests : LimitedPair
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Strict_node_that_lags_takes_no_token_for_leaderless_rows(bool isStrict)
+    [InlineData("{}", 503, 503)]
+    [InlineData("{'r':1}", 200, 503)]
+    [InlineData("{'w':1}", 200, 200)]
+    [InlineData("{'sloppy':true}", 200, 200)]
+    public async Task Definition_decides_whether_a_lone_node_takes_tokens(string quorums, int reads, int writes)
     {
-        const string Put = "PUT /v1/tables/t/rows/a {'n':1}";
-        await using var node = await GuardedNode.StartAsync(options => options with { StrictRevocation = isStrict });
-        await node.DoAsync("PUT /v1/tables/t {'leaderless':{},'conflicts':'merge'}");
+        const string Put = "PUT /v1/tables/t/rows/a?w=1 {'n':1}";
+        await using var node = await GuardedNode.StartAsync();
+        await node.DoAsync($"PUT /v1/tables/t {{'leaderless':{quorums},'conflicts':'merge'}}");
         var token = await node.MakeTokenAsync("web", "{'role':'write'}");
         await node.DoAsync(Put);
         node.Node.Consensus.IsCutOff = true;
         ((TestClock)node.Node.Time).Advance(TimeSpan.FromSeconds(11));
 
-        string[] requests =
+        (string Request, int Status)[] requests =
         [
-            Put,
-            "GET /readyz?leaderless=true&exclude=store&exclude=copies",
-            "PATCH /v1/tables/t/rows/a {'n':2}",
-            "GET /v1/tables/t/rows",
-            "DELETE /v1/tables/t/rows/a",
+            ("GET /readyz?leaderless=true&exclude=store&exclude=copies", reads),
+            ("GET /v1/tables/t/rows/a?r=1", reads),
+            ("GET /v1/tables/t/rows", reads),
+            ("GET /v1/conflicts?table=t", reads),
+            (Put, writes),
+            ("PATCH /v1/tables/t/rows/a?sloppy=true {'n':2}", writes),
+            ("DELETE /v1/tables/t/rows/a", writes),
         ];
-        foreach (var request in requests)
+        foreach (var (request, status) in requests)
         {
-            Assert.Equal((request, isStrict ? 503 : 200), (request, (await node.SendAsync(request, token)).Status));
+            Assert.Equal((request, status), (request, (await node.SendAsync(request, token)).Status));
         }
 
         await node.DoAsync(Put);

@@ -11,14 +11,13 @@ public sealed class ClusterSettingsTests
     [InlineData(
         "--profile production",
         "strict-removal on;strict-addresses on;"
-            + "strict-homes on;strict-takeover on;strict-revocation on;max-write-work 5000;"
+            + "strict-homes on;strict-takeover on;max-write-work 5000;"
             + "protect-columns on;unique-ids on",
         true
     )]
     [InlineData(
         "--strict-homes=false --profile production --max-write-work 0",
-        "strict-removal on;strict-addresses on;"
-            + "strict-takeover on;strict-revocation on;protect-columns on;unique-ids on",
+        "strict-removal on;strict-addresses on;" + "strict-takeover on;protect-columns on;unique-ids on",
         true
     )]
     [InlineData("--webhook-allow b.example,a.example", "webhook-allow a.example,b.example", true)]

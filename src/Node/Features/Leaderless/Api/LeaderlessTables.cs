@@ -76,10 +76,13 @@ internal sealed class LeaderlessTables(LeaderlessNode node) : ILeaderlessTables
         Result.Dropped dropped
     ) => AwaitReplicasAsync(request, table.Created, PlacementRows.Find(rows, table, dropped.Revision - 1), dropped);
 
-    public ValueTask ReadRangeAsync(RequestContext request, Table table, RangeQuery query) =>
-        RequestedQuorums.OfRead(request, table, n: null, out var options) is { } error
-            ? request.RejectAsync(error)
-            : ReplicaScan.RunAsync(request, table, query, options);
+    public async ValueTask ReadRangeAsync(RequestContext request, Table table, RangeQuery query)
+    {
+        var problem =
+            RequestedQuorums.OfRead(request, table, n: null, out var options)
+            ?? await request.Node.AccessProof.CheckAsync(request, table, writes: false);
+        await (problem is null ? ReplicaScan.RunAsync(request, table, query, options) : request.RejectAsync(problem));
+    }
 
     public ValueTask<IReadOnlyList<ConflictView>> ListConflictsAsync(
         RequestContext request,

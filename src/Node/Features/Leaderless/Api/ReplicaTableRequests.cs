@@ -37,6 +37,11 @@ internal static class ReplicaTableRequests
             name,
             async (node, table) =>
             {
+                if (acceptsLoss && await request.Node.AccessProof.CheckAsync(request, table, writes: true) is { } why)
+                {
+                    return new Result.Rejected(why);
+                }
+
                 // A table that this node did not know above may turn out to be placed. It is then only compared.
                 var comparisons =
                     acceptsLoss && !Partitions.IsPlaced(table)

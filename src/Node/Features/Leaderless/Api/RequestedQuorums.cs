@@ -48,7 +48,7 @@ internal static class RequestedQuorums
             return Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve applies only to writes");
         }
 
-        return Reauthorization.RejectIfStale(request);
+        return null;
     }
 
     /// <summary>Reads the options of a write.</summary>
@@ -117,7 +117,7 @@ internal static class RequestedQuorums
             );
         }
 
-        return Reauthorization.RejectIfStale(request);
+        return null;
     }
 
     public static int ReplicasOf(RequestContext request, Table table)

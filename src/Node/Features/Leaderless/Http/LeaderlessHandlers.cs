@@ -8,11 +8,11 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// <summary>Routes HTTP requests for leaderless tables, and for a member's placement, to their endpoints.</summary>
 internal sealed class LeaderlessHandlers : ILeaderlessHandlers
 {
-    public ValueTask ServeRowsAsync(Call call, Table table) => AdmitAsync(call, table, DispatchAsync);
+    public ValueTask ServeRowsAsync(Call call, Table table) => AdmitAsync(call, table, table, DispatchAsync);
 
     public Task? TryTransact(Call call, TransactionInput input, byte[] body) =>
         ReplicaTransaction.TableOf(call, input) is { } table
-            ? AdmitAsync(call, (table, input, body), TransactAsync).AsTask()
+            ? AdmitAsync(call, table, (table, input, body), TransactAsync).AsTask()
             : null;
 
     public ValueTask PlaceMemberAsync(Call call, string member, Dictionary<string, string> fields, byte[] body) =>
@@ -24,17 +24,33 @@ internal sealed class LeaderlessHandlers : ILeaderlessHandlers
     /// Every request for rows passes here. The Raft log can't deduplicate leaderless writes, so a hedged attempt is
     /// rejected, and a write that another node has forwarded (it has an <c>Origin</c>) is first recorded in the log.
     /// </summary>
-    private static ValueTask AdmitAsync<T>(Call call, T target, Func<Call, T, ValueTask> serve) =>
+    private static ValueTask AdmitAsync<T>(Call call, Table table, T target, Func<Call, T, ValueTask> serve) =>
         ReplicaParameters.RejectHedge(call) is { } hedged ? call.RejectAsync(hedged)
-        : call.Origin is null ? serve(call, target)
-        : ServeForwardedAsync(call, target, serve);
+        : call.Origin is null && !call.Api.AccessProof.IsNeeded(call, table, call.IsWrite) ? serve(call, target)
+        : CheckAndServeAsync(call, table, target, serve);
 
-    // A follower that does not know the table yet forwards the write to the leader, and sends it again if the log shows
-    // no trace of it. So an empty entry must commit first. If it doesn't, no row is written, and NotLeader says so.
-    private static async ValueTask ServeForwardedAsync<T>(Call call, T target, Func<Call, T, ValueTask> serve) =>
+    private static async ValueTask CheckAndServeAsync<T>(
+        Call call,
+        Table table,
+        T target,
+        Func<Call, T, ValueTask> serve
+    )
+    {
+        if (await call.Api.AccessProof.CheckAsync(call, table, call.IsWrite) is { } unproven)
+        {
+            await call.RejectAsync(unproven);
+            return;
+        }
+
+        // A follower that does not know the table yet forwards the write to the leader, and sends it again if the log
+        // shows no trace of it. So an empty entry must commit first. If it doesn't, no row is written, and NotLeader
+        // says so.
         await (
-            await LeaderChecks.TryBypassLogAsync(call) ? serve(call, target) : call.RespondAsync(new Result.NotLeader())
+            call.Origin is null || await LeaderChecks.TryBypassLogAsync(call)
+                ? serve(call, target)
+                : call.RespondAsync(new Result.NotLeader())
         );
+    }
 
     private static ValueTask DispatchAsync(Call call, Table table) =>
         (call.Route!.NamesOneItem, call.Method) switch
