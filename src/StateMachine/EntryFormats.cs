@@ -11,4 +11,7 @@ public static class EntryFormats
     /// the previous release. So code may use every feature up to it without a check.
     /// </summary>
     public const byte Floor = 10;
+
+    /// <summary>The transaction with which a restore or a recovery skips revisions.</summary>
+    public const byte RevisionGaps = 11;
 }

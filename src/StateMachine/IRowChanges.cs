@@ -65,6 +65,9 @@ internal interface IRowChanges
 
     TableSize SizeOf(ReadOnlySpan<byte> table);
 
+    /// <summary>The system tables that have entries of an index, in no particular order.</summary>
+    IEnumerable<string> TablesOfEntries();
+
     /// <summary>How much a range holds.</summary>
     /// <param name="known">The range's size at an earlier revision, if known.</param>
     /// <param name="revision">The revision so far, with the entry's earlier transactions.</param>
@@ -164,6 +167,9 @@ internal interface IRowChanges
 
     /// <summary>The newest timelines, oldest first. Setting the same list again writes nothing.</summary>
     ImmutableArray<Timeline> Timelines { get; set; }
+
+    /// <summary>Adds a gap to <see cref="IRowReader.Gaps"/>. An entry may add only one.</summary>
+    void AddGap(RevisionGap gap);
 
     /// <summary>The last saved reading of the leases' clock.</summary>
     LeaseClock LeaseClock { get; set; }

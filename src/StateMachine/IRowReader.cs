@@ -77,6 +77,9 @@ public interface IRowReader : IDisposable
     /// <summary>The timelines up to this view's revision.</summary>
     Timelines Timelines => new([], Position.Revision);
 
+    /// <summary>The revisions that restores have skipped. A read at one of them shows the restored rows.</summary>
+    RevisionGaps Gaps => RevisionGaps.None;
+
     /// <summary>
     /// Reads a part of a subscription's saved delivery progress; null when there is none. The position has its deltas
     /// applied.

@@ -87,9 +87,12 @@ public readonly record struct Timelines(ImmutableArray<Timeline> Listed, long Re
     /// The list after a log entry that has created revisions. The first such entry of a term adds a timeline.
     /// </summary>
     /// <param name="entry">The entry's id, which is random.</param>
-    internal ImmutableArray<Timeline> After(RequestId entry, long term)
+    /// <param name="isRestore">
+    /// Whether it begins a restored cluster. That adds one too, so that the old cluster's last one ends.
+    /// </param>
+    internal ImmutableArray<Timeline> After(RequestId entry, long term, bool isRestore = false)
     {
-        if (!Listed.IsEmpty && Last.Term == term)
+        if (!Listed.IsEmpty && Last.Term == term && !isRestore)
         {
             return Listed;
         }

@@ -20,6 +20,7 @@ namespace RaftCluster.StateMachine;
 /// Builds        TryFillIndex writes the entries of a new index without an overlay
 /// Sites         MergeChanges applies the changes of another site
 /// Imports       Import replays the revisions of another store
+/// Gaps          SkipRevisions continues above the revisions that a restore has lost
 /// </code>
 /// <c>position</c> is the store's applied position: log index, revision, time and state hash. Each commit advances it.
 /// </remarks>
@@ -69,6 +70,7 @@ internal sealed partial class EntryApplication
         Invariant.Holds(term >= before.Term, "terms must not decrease");
         _leaseEvents.Clear();
         _accessChanges.Clear();
+        _hasSkipped = false;
         var position = before with { Index = index, Term = term };
         if (entry.IsEmpty)
         {
@@ -128,7 +130,8 @@ internal sealed partial class EntryApplication
         // Positions that clients remember include that id, which reveals a cluster that has gone back in time.
         if (_rules.RecordsTimelines && position.Revision > before.Revision)
         {
-            _rows.Timelines = new Timelines(_rows.Timelines, before.Revision).After(reader.Header.RequestId, term);
+            var timelines = new Timelines(_rows.Timelines, before.Revision);
+            _rows.Timelines = timelines.After(reader.Header.RequestId, term, isRestore: _hasSkipped);
         }
 
         // Evict the oldest outcomes that are stored under idempotency keys, if they exceed their limits.
@@ -284,6 +287,10 @@ internal sealed partial class EntryApplication
     private Outcome Transact(ref AppliedPosition position, Transaction transaction, ReadOnlySpan<Fence> fences)
     {
         _rows.Expect(transaction);
+        if (Notes.SkipOf(transaction) is { } skip)
+        {
+            SkipRevisions(ref position, skip.End, skip.Shared);
+        }
 
         // A few special transactions set a note: a small replicated value that is stored outside the rows.
         // The position's time stands still after a clock was ahead, so ids are raised to the leader's time.

@@ -8,12 +8,12 @@ namespace RaftCluster.StateMachine;
 /// Notes are small replicated metadata values that are stored outside the rows: they create no revision and are not in
 /// the state hash. These notes exist:
 /// <code>
-/// etcd-clients   that clients of etcd's API were seen
 /// refused-write  the size of the last write that the quota of the table kv rejected
 /// id-offset      a number that is added to new fences and lease ids, so that none repeats after a restore
 /// id-offsets     the earlier offsets, each after the last id that it was used for
 /// offset-keys    that keys which are generated from revisions get that offset too
-/// skipped-to     the revision to which a restore has jumped
+/// gaps           the revisions that restores have skipped: see <see cref="RevisionGaps"/>
+/// skipped-to     the end of such a gap, up to state version 10
 /// timelines      which leader made which revisions: see <see cref="Timelines"/>
 /// fork NAME      where a restored or recovered incarnation began, and the access that it inherited
 /// lease-clock    how far the leaders have counted the leases: see <see cref="LeaseCheckpoint"/>
@@ -30,13 +30,8 @@ public static class Notes
     private const string Table = "$notes";
     private const string KvTable = "kv";
 
-    public static Transaction RecordEtcdClients { get; } =
-        Transaction.Of(new Operation.Get(Table, EtcdClients.ToArray()));
-
     /// <summary>The transaction that forgets the last write which the quota of <c>kv</c> rejected.</summary>
     public static Transaction ForgetRejection { get; } = Transaction.Of(new Operation.Get(Table, Rejection.ToArray()));
-
-    internal static ReadOnlySpan<byte> EtcdClients => "etcd-clients"u8;
 
     internal static ReadOnlySpan<byte> IdOffset => "id-offset"u8;
 
@@ -44,6 +39,8 @@ public static class Notes
 
     /// <summary>The name of the note, and the key that sets it. Clients can't use a key with a NUL.</summary>
     internal static ReadOnlySpan<byte> OffsetKeys => "offset-keys\0"u8;
+
+    internal static ReadOnlySpan<byte> Gaps => "gaps"u8;
 
     internal static ReadOnlySpan<byte> SkippedTo => "skipped-to"u8;
 
@@ -58,11 +55,11 @@ public static class Notes
 
     private static ReadOnlySpan<byte> SweptKeyPrefix => "left-over\0"u8;
 
+    private static ReadOnlySpan<byte> SkipKeyPrefix => "skip\0"u8;
+
     private static ReadOnlySpan<byte> ForkPrefix => "fork\0"u8;
 
     private static ReadOnlySpan<byte> Rejection => "refused-write"u8;
-
-    public static bool HasEtcdClients(IRowReader rows) => rows.ReadNote(EtcdClients).Length > 0;
 
     /// <summary>
     /// The offset that is added to a revision to form a fence or a lease id. It is 0 until a restore or a recovery,
@@ -86,8 +83,15 @@ public static class Notes
         return IdOffsetOf(rows);
     }
 
-    /// <summary>The revision that follows the last ones that a restore has skipped; 0 if it has skipped none.</summary>
-    public static long SkippedToOf(IRowReader rows) => ReadNumber(rows.ReadNote(SkippedTo));
+    /// <summary>Encodes the transaction that skips ahead to a revision, and adds a <see cref="RevisionGap"/>.</summary>
+    public static byte[] EncodeSkip(long end, long shared)
+    {
+        var key = new ByteWriter();
+        key.Bytes(SkipKeyPrefix);
+        key.WriteNumbers(end, shared);
+        var skip = Transaction.Of(new Operation.Get(Table, key.End()));
+        return EntryCodec.EncodeTransactionWithFormat(EntryFormats.RevisionGaps, skip);
+    }
 
     /// <summary>Encodes the transaction that sets <see cref="IdOffsetOf"/>.</summary>
     public static byte[] EncodeIdOffset(long offset)
@@ -168,6 +172,21 @@ public static class Notes
             ? LeaseClock.Decode(name.Span.Slice(CheckpointKeyPrefix.Length, LeaseClock.Length))
             : null;
 
+    /// <summary>The arguments of <see cref="EncodeSkip"/>; null for any other transaction.</summary>
+    internal static (long End, long Shared)? SkipOf(Transaction transaction)
+    {
+        if (
+            transaction.Then is not [Operation.Get { Table: Table, Key: var key }]
+            || !key.Span.StartsWith(SkipKeyPrefix)
+        )
+        {
+            return null;
+        }
+
+        var reader = new SpanReader(key.Span[SkipKeyPrefix.Length..], "skip");
+        return (reader.I64("end"), reader.I64("fork"));
+    }
+
     /// <summary>Writes a note if the transaction is one of those that set a note.</summary>
     internal static void ApplyIfNote(IRowChanges rows, Transaction transaction, in AppliedPosition position)
     {
@@ -176,11 +195,7 @@ public static class Notes
             return;
         }
 
-        if (name.Span.SequenceEqual(EtcdClients))
-        {
-            rows.WriteNote(EtcdClients, [1]);
-        }
-        else if (name.Span.SequenceEqual(Rejection))
+        if (name.Span.SequenceEqual(Rejection))
         {
             rows.WriteNote(Rejection, []);
         }

@@ -83,6 +83,16 @@ internal sealed class IndexedTables
         }
     }
 
+    /// <summary>Adds to <see cref="Abandoned"/> those tables of entries that no maintained index has.</summary>
+    public void AbandonUnowned(IEnumerable<string> tables)
+    {
+        var owned = _tables.Values.SelectMany(static indexes => indexes.Select(static index => index.Entries));
+        foreach (var table in tables.Except(owned).Order(StringComparer.Ordinal))
+        {
+            Abandoned.Enqueue(table);
+        }
+    }
+
     /// <summary>Updates the indexes for the rows and table definitions that a transaction has changed.</summary>
     /// <param name="rows">The transaction, with the final values of its rows.</param>
     /// <param name="cleared">The table of which the same revision clears a range; null for none.</param>

@@ -41,15 +41,6 @@ internal sealed class RecordedApplication(IRowChanges rows)
         _changes.Begin(before.StateHash, transaction.Revision, transaction.Term, transaction.Index, transaction.Time);
     }
 
-    /// <summary>
-    /// Begins a transaction without changes that only raises the revision number, skipping the numbers between.
-    /// </summary>
-    public void BeginAfterGap(in AppliedPosition before, long revision)
-    {
-        Expect.That(revision > before.Revision, "revisions must increase");
-        Begin(before with { Revision = revision - 1 }, new(revision, before.Term, before.Index, before.Time));
-    }
-
     /// <summary>Replays an insert or an update.</summary>
     /// <exception cref="HistoryMismatchException">
     /// An inserted row already exists, or an updated row does not.

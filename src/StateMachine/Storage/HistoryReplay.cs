@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Globalization;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine.Idempotency;
@@ -52,15 +51,10 @@ public sealed class HistoryReplay : IDisposable
         return copy;
     }
 
-    /// <summary>
-    /// Continues at a later revision, and keeps the history. No entry does this, so other nodes need a snapshot.
-    /// </summary>
-    public void SkipTo(long revision)
+    /// <summary>Adds a revision without changes. No entry does this, so other nodes need a snapshot.</summary>
+    public void AddEmptyRevision()
     {
-        _application.BeginAfterGap(Position, revision);
-        Span<byte> note = stackalloc byte[sizeof(long)];
-        BinaryPrimitives.WriteInt64LittleEndian(note, revision);
-        _instance.Changes.WriteNote(Notes.SkippedTo, note);
+        Begin(new RecordedTransaction(Position.Revision + 1, Position.Term, Position.Index, Position.Time));
         Complete();
     }
 

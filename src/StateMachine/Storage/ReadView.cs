@@ -55,6 +55,9 @@ internal sealed class ReadView
     /// <summary>The size of the table of leases, once a reader has looked it up. Most writes check it.</summary>
     public StrongBox<TableSize>? SizeOfLeases { get; set; }
 
+    /// <summary>Null until a reader has looked them up.</summary>
+    public RevisionGaps? RevisionGaps { get; set; }
+
     public Cursor OpenCursor(
         Family family,
         ReadOnlySpan<byte> from,

@@ -150,6 +150,13 @@ internal sealed partial class RowChanges
         IdOffset = firstId - revision - 1;
     }
 
+    public void AddGap(RevisionGap gap)
+    {
+        using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.Gaps]);
+        var earlier = note.Found ? RevisionGaps.Decode(note.Bytes) : RevisionGaps.None;
+        WriteNote(Notes.Gaps, new RevisionGaps(earlier.Listed.Add(gap)).Encode());
+    }
+
     /// <summary>Adds a note to the entry's batch. An empty value clears it.</summary>
     public void WriteNote(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
     {

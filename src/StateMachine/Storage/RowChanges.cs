@@ -82,6 +82,8 @@ internal sealed partial class RowChanges(
 
     public TableSize SizeOf(ReadOnlySpan<byte> table) => sizes.Of(table);
 
+    public IEnumerable<string> TablesOfEntries() => sizes.TablesOfEntries();
+
     /// <summary>Keeps bytes until the entry is written: in memory while its budget lasts, and then in a file.</summary>
     public ReadOnlyMemory<byte> Retain(ReadOnlyMemory<byte> bytes) => memory.Retain(bytes);
 

@@ -19,6 +19,9 @@ internal sealed class TableSizes
     private readonly Dictionary<ReadOnlyMemory<byte>, TrackedSize>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;
     private readonly List<TrackedSize> _changed = [];
 
+    // The revision that the stored records are marked with.
+    private long _revision;
+
     private TableSizes(EntryBatch batch)
     {
         _batch = batch;
@@ -30,7 +33,7 @@ internal sealed class TableSizes
     /// <param name="cleared">The cleared ranges whose rows are still in place.</param>
     public static TableSizes Open(Database database, EntryBatch batch, long revision, ClearedRanges cleared)
     {
-        var sizes = new TableSizes(batch);
+        var sizes = new TableSizes(batch) { _revision = revision };
         if (MetaRecords.ReadSizesRevision(database) == revision)
         {
             sizes.Load(database);
@@ -73,6 +76,12 @@ internal sealed class TableSizes
     public TableSize Of(ReadOnlySpan<byte> table) =>
         _bySpan.TryGetValue(table, out var tracked) ? tracked.Now : default;
 
+    /// <inheritdoc cref="IRowChanges.TablesOfEntries"/>
+    public IEnumerable<string> TablesOfEntries() =>
+        _tables
+            .Values.Where(static tracked => tracked.Now.Rows > 0 && SystemTables.HasEntries(tracked.Table))
+            .Select(static tracked => Names.Of(tracked.Table));
+
     /// <summary>Adjusts a table's size after a write or a delete.</summary>
     public void Change(ReadOnlySpan<byte> table, TableSize by)
     {
@@ -95,11 +104,13 @@ internal sealed class TableSizes
     /// <param name="revision">The revision that the entry leads to.</param>
     public void Complete(long revision)
     {
-        if (_changed.Count == 0)
+        // A revision without changes is recorded too, or the next start would count all rows.
+        if (_changed.Count == 0 && revision == _revision)
         {
             return;
         }
 
+        _revision = revision;
         Span<byte> record = stackalloc byte[MetaRecords.SizeLength];
         foreach (var tracked in _changed)
         {

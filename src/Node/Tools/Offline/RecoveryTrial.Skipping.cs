@@ -138,8 +138,7 @@ internal sealed partial class RecoveryTrial
         using var replay = HistoryReplay.Open(folder);
         while (replay.Position.Revision < end)
         {
-            // One at a time, so that the change log has no gap, which no incremental backup could cross.
-            replay.SkipTo(replay.Position.Revision + 1);
+            replay.AddEmptyRevision();
         }
 
         replay.Flush();
