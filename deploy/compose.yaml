@@ -13,7 +13,11 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 30s
 
-x-members: &members n1=http://n1:8001/n1:7001,n2=http://n2:8001/n2:7001,n3=http://n3:8001/n3:7001
+x-options: &options
+  RAFT_MEMBERS: n1=http://n1:8001/n1:7001,n2=http://n2:8001/n2:7001,n3=http://n3:8001/n3:7001
+  RAFT_INSECURE: 'true'
+  # Once the cluster exists, this file keeps empty nodes from starting another. 'down --volumes' removes it.
+  RAFTCLUSTER_MARK: /mark/cluster-exists
 
 services:
   n1:
@@ -22,21 +26,27 @@ services:
     build:
       context: ..
       dockerfile: deploy/node.dockerfile
-    environment: { RAFT_NODE: n1, RAFT_MEMBERS: *members }
+    environment:
+      <<: *options
+      RAFT_NODE: n1
     ports: ['127.0.0.1:8001:8001']
-    volumes: ['n1:/data']
+    volumes: ['n1:/data', 'mark:/mark']
     networks: [raft]
   n2:
     <<: *node
-    environment: { RAFT_NODE: n2, RAFT_MEMBERS: *members }
+    environment:
+      <<: *options
+      RAFT_NODE: n2
     ports: ['127.0.0.1:8002:8001']
-    volumes: ['n2:/data']
+    volumes: ['n2:/data', 'mark:/mark']
     networks: [raft]
   n3:
     <<: *node
-    environment: { RAFT_NODE: n3, RAFT_MEMBERS: *members }
+    environment:
+      <<: *options
+      RAFT_NODE: n3
     ports: ['127.0.0.1:8003:8001']
-    volumes: ['n3:/data']
+    volumes: ['n3:/data', 'mark:/mark']
     networks: [raft]
 
   prometheus:
@@ -61,6 +71,6 @@ services:
     ports: ['127.0.0.1:3000:3000']
     networks: [raft]
 
-volumes: { n1: {}, n2: {}, n3: {} }
+volumes: { n1: {}, n2: {}, n3: {}, mark: {} }
 
 networks: { raft: {} }

@@ -25,14 +25,13 @@ FROM $BASE_IMAGE
 COPY --from=readable /readable/ /usr/local/lib/raftcluster/
 # A new volume gets the owner of the folder on which it is mounted.
 RUN ln -s ../lib/raftcluster/raftcluster-node ../lib/raftcluster/raftctl /usr/local/bin/ \
-    && mkdir -m 700 /data && mkdir /backups && chown 1654:1654 /data /backups
+    && mkdir -m 700 /data && mkdir /backups /mark && chown 1654:1654 /data /backups /mark
 # The default base image's user 'app'. Kubernetes can tell only from a number that it is not root.
 USER 1654:1654
 VOLUME /data
 EXPOSE 8001 7001
-# Containers of earlier releases rely on RAFT_INSECURE=true. Production sets it to false, so that a node without
-# certificates and tokens refuses to start.
-ENV RAFT_DATA=/data RAFT_LISTEN=0.0.0.0 RAFT_INSECURE=true
+# With this address, a node needs certificates and tokens, or RAFT_INSECURE=true.
+ENV RAFT_DATA=/data RAFT_LISTEN=0.0.0.0
 # A damaged node heals also in a container without a restart policy.
 ENV RAFT_RESTART_AFTER_DAMAGE=true
 # Checks whether the process works, not whether it can serve: a restart does not bring missing nodes back.

@@ -13,8 +13,10 @@ x-node: &node
   logging: { driver: json-file, options: { max-size: 20m, max-file: '5' } }
 
 x-options: &options
-  # A node with an empty volume joins the cluster. Only three empty nodes together start a new one, and only while
-  # node.env has RAFT_MEMBERS.
+  # A node with an empty volume joins the cluster. Three empty nodes together start a new one, but only until this file
+  # records that it exists. 'down --volumes' removes the file.
+  RAFTCLUSTER_MARK: /mark/cluster-exists
+  # These two are the defaults, but not those of the image of 0.8.0, to which you can roll back.
   RAFT_FIRST_START: all
   RAFT_INSECURE: 'false'
   RAFT_TLS_CA: /secrets/ca.crt
@@ -37,7 +39,7 @@ services:
       RAFT_HTTP: https://${N1}:8001
       RAFT_PEER: ${N1}:7001
       RAFT_JOIN: https://${N2}:8001
-    volumes: ['n1:/data', 'backups:/backups', './secrets/n1:/secrets:ro,z']
+    volumes: ['n1:/data', 'mark:/mark', 'backups:/backups', './secrets/n1:/secrets:ro,z']
   n2:
     <<: *node
     environment:
@@ -47,7 +49,7 @@ services:
       RAFT_HTTP: https://${N2}:8001
       RAFT_PEER: ${N2}:7001
       RAFT_JOIN: https://${N3}:8001
-    volumes: ['n2:/data', 'backups:/backups', './secrets/n2:/secrets:ro,z']
+    volumes: ['n2:/data', 'mark:/mark', 'backups:/backups', './secrets/n2:/secrets:ro,z']
   n3:
     <<: *node
     environment:
@@ -57,7 +59,7 @@ services:
       RAFT_HTTP: https://${N3}:8001
       RAFT_PEER: ${N3}:7001
       RAFT_JOIN: https://${N1}:8001
-    volumes: ['n3:/data', 'backups:/backups', './secrets/n3:/secrets:ro,z']
+    volumes: ['n3:/data', 'mark:/mark', 'backups:/backups', './secrets/n3:/secrets:ro,z']
   # These run only after './init-cluster node' has added them.
   n4:
     <<: *node
@@ -69,7 +71,7 @@ services:
       RAFT_HTTP: https://${N4-}:8001
       RAFT_PEER: ${N4-}:7001
       RAFT_JOIN: https://${N1}:8001
-    volumes: ['n4:/data', 'backups:/backups', './secrets/n4:/secrets:ro,z']
+    volumes: ['n4:/data', 'mark:/mark', 'backups:/backups', './secrets/n4:/secrets:ro,z']
   n5:
     <<: *node
     profiles: [n5]
@@ -80,6 +82,6 @@ services:
       RAFT_HTTP: https://${N5-}:8001
       RAFT_PEER: ${N5-}:7001
       RAFT_JOIN: https://${N2}:8001
-    volumes: ['n5:/data', 'backups:/backups', './secrets/n5:/secrets:ro,z']
+    volumes: ['n5:/data', 'mark:/mark', 'backups:/backups', './secrets/n5:/secrets:ro,z']
 
-volumes: { n1: {}, n2: {}, n3: {}, n4: {}, n5: {}, backups: {} }
+volumes: { n1: {}, n2: {}, n3: {}, n4: {}, n5: {}, mark: {}, backups: {} }

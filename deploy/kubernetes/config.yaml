@@ -9,6 +9,5 @@ metadata:
 data:
   RAFT_CLUSTER: raftcluster
   RAFT_DATA: /data/node
-  RAFT_INSECURE: "true"
   RAFT_LISTEN: 0.0.0.0
   RAFT_LOG_FORMAT: json

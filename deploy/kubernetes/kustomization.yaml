@@ -4,7 +4,7 @@
 #   kubectl apply -k deploy/kubernetes
 #
 # Say which registry your image is in: deploy/node.dockerfile makes it. The other files are generated from the
-# Helm chart, without TLS and tokens: docs/operate/helm.md.
+# Helm chart, with TLS and tokens. Before you apply them to a cluster without those, see docs/operate/helm.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: raftcluster
@@ -12,6 +12,7 @@ resources:
   - services.yaml
   - config.yaml
   - disruption-budget.yaml
+  - jobs.yaml
   - network-policy.yaml
   - stateful-set.yaml
 images:

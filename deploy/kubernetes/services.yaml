@@ -10,7 +10,7 @@ spec:
   type: ClusterIP
   selector: { app.kubernetes.io/name: raftcluster }
   ports:
-    - { name: http, port: 8001, targetPort: http }
+    - { name: http, port: 8001, targetPort: http, appProtocol: https }
 ---
 # For clients of tables without a leader: also nodes that know no leader. A pod has one readiness for all services, so
 # this one includes pods that start or stop, and clients must try again.
@@ -24,7 +24,7 @@ spec:
   publishNotReadyAddresses: true
   selector: { app.kubernetes.io/name: raftcluster }
   ports:
-    - { name: http, port: 8001, targetPort: http }
+    - { name: http, port: 8001, targetPort: http, appProtocol: https }
 ---
 # A name for each pod, ready or not. The nodes know each other by these names, which stay while addresses change.
 apiVersion: v1
@@ -39,5 +39,5 @@ spec:
   publishNotReadyAddresses: true
   selector: { app.kubernetes.io/name: raftcluster }
   ports:
-    - { name: http, port: 8001, targetPort: http }
+    - { name: http, port: 8001, targetPort: http, appProtocol: https }
     - { name: peer, port: 7001, targetPort: peer }

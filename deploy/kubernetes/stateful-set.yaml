@@ -21,9 +21,10 @@ spec:
       labels:
         app.kubernetes.io/name: raftcluster
       annotations:
-        checksum/config: "1839fd9acbc07a1c868f5bb3a20d26b821efcd9db4615948be967b0fb42e4c3f"
+        checksum/config: "59010363e50bda38cbd7821fb74a6cb1b90cf1ef1bb5dbe0ad82ffa4b931e10e"
         prometheus.io/path: /metrics
         prometheus.io/port: "8001"
+        prometheus.io/scheme: https
         prometheus.io/scrape: "true"
     spec:
       automountServiceAccountToken: false
@@ -69,33 +70,42 @@ spec:
             - name: NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             - name: RAFT_HTTP
-              value: http://$(RAFT_NODE).raftcluster-nodes.$(NAMESPACE).svc:8001
+              value: https://$(RAFT_NODE).raftcluster-nodes.$(NAMESPACE).svc:8001
             - name: RAFT_PEER
               value: $(RAFT_NODE).raftcluster-nodes.$(NAMESPACE).svc:7001
             - name: RAFT_JOIN
-              value: http://raftcluster.$(NAMESPACE).svc:8001
-            # These nodes start a cluster if there is none and all of them are empty.
+              value: https://raftcluster.$(NAMESPACE).svc:8001
+            # These nodes start a cluster if all of them are empty, until the ConfigMap has RAFT_FIRST_START=never.
             - name: RAFT_MEMBERS
-              value: raftcluster-0=http://raftcluster-0.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-0.raftcluster-nodes.$(NAMESPACE).svc:7001,raftcluster-1=http://raftcluster-1.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-1.raftcluster-nodes.$(NAMESPACE).svc:7001,raftcluster-2=http://raftcluster-2.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-2.raftcluster-nodes.$(NAMESPACE).svc:7001
-            - { name: RAFT_FIRST_START, value: all }
+              value: raftcluster-0=https://raftcluster-0.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-0.raftcluster-nodes.$(NAMESPACE).svc:7001,raftcluster-1=https://raftcluster-1.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-1.raftcluster-nodes.$(NAMESPACE).svc:7001,raftcluster-2=https://raftcluster-2.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-2.raftcluster-nodes.$(NAMESPACE).svc:7001
+            - { name: RAFT_TLS_CERT, value: /etc/raftcluster/tls/tls.crt }
+            - { name: RAFT_TLS_KEY, value: /etc/raftcluster/tls/tls.key }
+            - { name: RAFT_TLS_CA, value: /etc/raftcluster/tls/ca.crt }
+            # The CA may sign other certificates too. Only those that cover this name pass for a node's.
+            - name: RAFT_TLS_NAME
+              value: raftcluster-0.raftcluster-nodes.$(NAMESPACE).svc
+            - { name: RAFT_ADMIN_TOKEN_FILE, value: /etc/raftcluster/admin/token }
+            - { name: RAFT_INSECURE, value: "false" }
             # For raftctl, with 'kubectl exec'.
             - { name: RAFT_ENDPOINTS, value: $(RAFT_HTTP) }
+            - { name: RAFT_CA, value: $(RAFT_TLS_CA) }
+            - { name: RAFT_TOKEN_FILE, value: $(RAFT_ADMIN_TOKEN_FILE) }
           ports:
             - { name: http, containerPort: 8001 }
             - { name: peer, containerPort: 7001 }
           # The probes need no token. A node listens once its data is open, which may take minutes with a long log.
           startupProbe:
-            httpGet: { path: /livez, port: http, scheme: HTTP }
+            httpGet: { path: /livez, port: http, scheme: HTTPS }
             failureThreshold: 300
             periodSeconds: 2
             timeoutSeconds: 2
           livenessProbe:
-            httpGet: { path: /livez, port: http, scheme: HTTP }
+            httpGet: { path: /livez, port: http, scheme: HTTPS }
             failureThreshold: 3
             periodSeconds: 10
             timeoutSeconds: 5
           readinessProbe:
-            httpGet: { path: /readyz, port: http, scheme: HTTP }
+            httpGet: { path: /readyz, port: http, scheme: HTTPS }
             failureThreshold: 2
             periodSeconds: 2
             timeoutSeconds: 2
@@ -111,8 +121,12 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: tmp, mountPath: /tmp }
+            - { name: tls, mountPath: /etc/raftcluster/tls, readOnly: true }
+            - { name: admin, mountPath: /etc/raftcluster/admin, readOnly: true }
       volumes:
         - { name: tmp, emptyDir: {} }
+        - { name: tls, secret: { secretName: "raftcluster-tls" } }
+        - { name: admin, secret: { secretName: "raftcluster-admin" } }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -105,8 +105,6 @@ restore:
   enabled: false
   # RFC 3339. Empty for the newest revision.
   toTime: ""
-  # Lets rows and leases expire at their original times, instead of restarting each ttl.
-  keepDeadlines: false
   # One of the cluster's incarnations ("histories") that 'raftctl backup list' shows, if there are several.
   history: ""
   # A Secret with age's private keys under the key 'identity', for an encrypted archive.

@@ -139,6 +139,9 @@ Rejects a generated Secret that would replace the one that the nodes and clients
   {{- if and (has "off" $modes) (has "required" $modes) }}
     {{- fail (printf "Nodes with and without TLS can't talk to each other. %s"
         "Upgrade with tls.enabled and tls.optional first, and wait until all pods have restarted.") }}
+  {{- else if and $state.keepsTokens (not .Values.auth.enabled) }}
+    {{- fail (printf "Nodes that already run with --insecure refuse to start without their tokens. %s"
+        "Upgrade first to required TLS, without archive.s3.allowHttp, and wait until all pods have restarted.") }}
   {{- end }}
 {{- end }}
 {{- end }}

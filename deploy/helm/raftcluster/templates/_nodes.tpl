@@ -15,6 +15,10 @@
 {{- if .Values.auth.enabled }}
 - { name: RAFT_ADMIN_TOKEN_FILE, value: /etc/raftcluster/admin/token }
 {{- end }}
+{{- /* Not in the ConfigMap: a pod of the old template must not get it while it still has its tokens. */}}
+{{- $isSecure := and (eq (include "raftcluster.tlsMode" .) "required") .Values.auth.enabled }}
+{{- $isInsecure := or (not $isSecure) (and .Values.archive.enabled .Values.archive.s3.allowHttp) }}
+- { name: RAFT_INSECURE, value: {{ toJson $isInsecure | quote }} }
 {{- end }}
 
 {{/* The mounts of those files. */}}

@@ -63,8 +63,6 @@ resources:
 {{- /* Below the volume's root, which may have folders of its file system. */}}
 {{- $_ = set $options "data" "/data/node" }}
 {{- $_ = set $options "listen" ($options.listen | default "0.0.0.0") }}
-{{- $isSecure := and (eq (include "raftcluster.tlsMode" .) "required") $values.auth.enabled }}
-{{- $_ = set $options "insecure" (or (not $isSecure) (and $values.archive.enabled $values.archive.s3.allowHttp)) }}
 {{- with $values.signIn.allow }}
   {{- $_ = set $options "issuer-allow" (join "," .) }}
 {{- end }}

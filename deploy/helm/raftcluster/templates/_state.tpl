@@ -14,7 +14,8 @@ What Kubernetes has of this cluster, as JSON. Only install and upgrade can look:
   claims           the names of its volume claims
   replicas         the number of its nodes; 0 for a new cluster
   tls              its TLS mode, if that is known
-  initialReplicas  the number of nodes that start it; see stateful-set.yaml
+  keepsTokens      whether its nodes have both tokens and --insecure, and so refuse to start without tokens
+  initialReplicas  the number of nodes that start it
 */}}
 {{- define "raftcluster.state" -}}
 {{- $name := include "raftcluster.name" . }}
@@ -50,6 +51,8 @@ What Kubernetes has of this cluster, as JSON. Only install and upgrade can look:
     {{- end }}
     {{- $tls = eq (get $variables "RAFT_TLS_OPTIONAL") "true" | ternary "optional" "required" }}
     {{- $tls = hasKey $variables "RAFT_TLS_CERT" | ternary $tls "off" }}
+    {{- $isInsecure := eq (get $variables "RAFT_INSECURE") "true" }}
+    {{- $_ := set $state "keepsTokens" (and $isInsecure (hasKey $variables "RAFT_ADMIN_TOKEN_FILE")) }}
   {{- end }}
   {{- $_ := set $state "replicas" ($replicas | default (len $claims)) }}
   {{- $_ = set $state "tls" $tls }}
@@ -68,4 +71,12 @@ What Kubernetes has of this cluster, as JSON. Only install and upgrade can look:
   {{- $initial = 0 }}
 {{- end }}
 {{- set $state "initialReplicas" (int $initial) | toJson }}
+{{- end }}
+
+{{/*
+Not empty if the pods get the list of initial members, with which they start a cluster until mark-job.yaml forbids it.
+After growth, the added nodes may be the only ones with data, so all pods can only join.
+*/}}
+{{- define "raftcluster.bootstraps" -}}
+{{ if eq (int .Values.replicas) (int (include "raftcluster.state" . | fromJson).initialReplicas) }}true{{ end }}
 {{- end }}

@@ -56,9 +56,6 @@ spec:
             {{- with .Values.restore.toTime }}
             - --to-time={{ . }}
             {{- end }}
-            {{- if .Values.restore.keepDeadlines }}
-            - --keep-deadlines
-            {{- end }}
             {{- with .Values.restore.history }}
             - {{ include "raftcluster.literal" (printf "--history=%s" .) }}
             {{- end }}

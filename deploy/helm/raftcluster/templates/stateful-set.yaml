@@ -83,20 +83,15 @@ spec:
               value: $(RAFT_NODE).{{ $domain }}:7001
             - name: RAFT_JOIN
               value: {{ $scheme }}://{{ $name }}.$(NAMESPACE).svc:8001
-            {{- /*
-            The initial members start a cluster only if every one of them is empty. While they are all the nodes, no
-            data is left then. After growth, the added nodes may still have the data, so all pods can only join.
-            */}}
-            {{- if eq (int .Values.replicas) (int (include "raftcluster.state" . | fromJson).initialReplicas) }}
+            {{- if include "raftcluster.bootstraps" . }}
             {{- $members := list }}
             {{- range until (int .Values.replicas) }}
               {{- $host := printf "%s-%d.%s" $name . $domain }}
               {{- $members = append $members (printf "%s-%d=%s://%s:8001/%s:7001" $name . $scheme $host $host) }}
             {{- end }}
-            # These nodes start a cluster if there is none and all of them are empty.
+            # These nodes start a cluster if all of them are empty, until the ConfigMap has RAFT_FIRST_START=never.
             - name: RAFT_MEMBERS
               value: {{ join "," $members }}
-            - { name: RAFT_FIRST_START, value: all }
             {{- end }}
             {{- if .Values.priorities }}
             - name: RAFT_CONFIG
@@ -129,10 +124,6 @@ spec:
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          {{- /* A node whose data had tokens starts without them only if its command line asks for that. */}}
-          {{- if not .Values.auth.enabled }}
-          args: [--insecure]
-          {{- end }}
           {{- include "raftcluster.serving" . | nindent 10 }}
           {{- with .Values.resources }}
           resources: {{- toYaml . | nindent 12 }}
