@@ -140,7 +140,11 @@ public sealed record NodeSetting(string Name, string Value, bool MustMatch);
 /// <param name="OldestRevision">The oldest revision that can be read.</param>
 /// <param name="Revision">The newest.</param>
 /// <param name="OldestAt">When the oldest was made; null when there is none.</param>
-public sealed record HistoryInfo(long OldestRevision, long Revision, DateTimeOffset? OldestAt);
+public sealed record HistoryInfo(long OldestRevision, long Revision, DateTimeOffset? OldestAt)
+{
+    /// <summary>How many revisions of that range a restore or a recovery has skipped.</summary>
+    public long Skipped { get; init; }
+}
 
 /// <summary>A failed check or an unexpected exception that a node has survived.</summary>
 /// <param name="Source">The kind of request, or the background task.</param>

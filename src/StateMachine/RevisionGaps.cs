@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>The revisions that a restore or a recovery has skipped, because the old cluster may have used them.</summary>
+/// <summary>The revisions that a restore or a recovery has skipped: the old cluster may have used them.</summary>
 /// <param name="After">The last revision that was restored.</param>
 /// <param name="End">The next revision that exists. It has no changes.</param>
 /// <param name="Shared">

@@ -322,7 +322,7 @@ internal static class NodeChecks
         // state at the boundary stays readable however old it is. Only the leader's options apply.
         var exceedsLimit =
             report.KeepRevisions is { } keepRevisions
-            && history.Revision - history.OldestRevision > keepRevisions + ToleratedExtraRevisions
+            && history.Revision - history.OldestRevision - history.Skipped > keepRevisions + ToleratedExtraRevisions
             && node.View.Status?.Role == "leader";
         yield return exceedsLimit
             ? new Finding(

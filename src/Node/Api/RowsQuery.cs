@@ -18,17 +18,40 @@ internal class RowsQuery
     public TableSize? SizeIn(IRowReader view, string table) =>
         RevisionIn(view) == view.Position.Revision ? view.SizeOf(table) : null;
 
-    /// <summary>Rejects a revision whose history was dropped.</summary>
-    public Problem? CheckHistory(IRowReader view) =>
-        RevisionIn(view) >= view.OldestRevision
-            ? null
-            : new Problem(
-                ProblemCode.Compacted,
-                $"revision {RevisionIn(view)} was compacted; the oldest that can be read is {view.OldestRevision}",
-                RevisionField
-            )
-            {
-                OldestRevision = view.OldestRevision,
-                Revision = view.Position.Revision,
-            };
+    /// <summary>Rejects a revision whose history was dropped, or that a restore has skipped.</summary>
+    public Problem? CheckHistory(IRowReader view)
+    {
+        if (Revision is not { } revision)
+        {
+            return null;
+        }
+
+        if (revision >= view.OldestRevision)
+        {
+            return view.Gaps.Find(revision) is { } gap ? Skipped(view, revision, gap, RevisionField) : null;
+        }
+
+        return new Problem(
+            ProblemCode.Compacted,
+            $"revision {revision} was compacted; the oldest that can be read is {view.OldestRevision}",
+            RevisionField
+        )
+        {
+            OldestRevision = view.OldestRevision,
+            Revision = view.Position.Revision,
+        };
+    }
+
+    /// <summary>The error for a revision in a gap. As after a compaction, clients read the rows again.</summary>
+    public static Problem Skipped(IRowReader view, long revision, RevisionGap gap, string field) =>
+        new(
+            ProblemCode.Compacted,
+            $"revision {revision} is not in this cluster's history: the cluster was restored or recovered to revision "
+                + $"{gap.After}, and continues at {gap.End}",
+            field
+        )
+        {
+            OldestRevision = gap.End,
+            Revision = view.Position.Revision,
+        };
 }

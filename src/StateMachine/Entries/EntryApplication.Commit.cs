@@ -28,7 +28,7 @@ internal sealed partial class EntryApplication
         }
 
         // 2. A compaction raises the floor (the oldest readable revision). It may also jump ahead to a higher revision
-        // number, as a restore does so that no number is used twice. A jump creates a revision even if no row changes.
+        // number, as an import does so that no number is used twice. A jump creates a revision even if no row changes.
         _rows.RaiseFloor(overlay.Floor);
         var hasRevision = overlay.JumpsAhead;
         if (hasRevision)

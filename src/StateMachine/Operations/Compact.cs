@@ -16,9 +16,9 @@ public abstract partial record Operation
     /// Such an operation must be alone in its transaction, and needs a later entry format.
     /// </param>
     /// <remarks>
-    /// Raising serves clients of etcd, which know only revisions. Example: a client has watched up to revision 900, and
-    /// the cluster is restored to 500. New changes would reuse 501 to 900, and the client would miss them. So a
-    /// restore, a recovery and an import from etcd raise the revision. The client gets "compacted", and reads again.
+    /// Raising serves clients of etcd, which know only revisions. Example: a client has watched etcd up to revision 900,
+    /// and moves to a cluster at 500. New changes would reuse 501 to 900, and the client would miss them. So an import
+    /// from etcd raises the revision. The client gets "compacted", and reads again.
     /// </remarks>
     public sealed record Compact(long Revision, bool Raises = false) : Operation(SystemTables.Tables)
     {

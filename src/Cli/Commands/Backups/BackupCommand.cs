@@ -148,15 +148,13 @@ internal static class BackupCommand
                 "Skips the rows of sharded tables, for when they do not fit on one node. Load them later with "
                 + "'backup load'.",
         };
-        var deadlines = KeepDeadlinesOption();
-        var raise = new RevisionOptions();
         var replaces = ReplaceSiteOption();
         var command = new Command(
             "restore",
             "Restores a backup as the data directory of the first node of a new cluster; other nodes join it.\n"
                 + "\n"
                 + "The new cluster has an id of its own and the next epoch: session tokens and feed cursors of the "
-                + "old one are rejected."
+                + "old one are rejected. Its revisions continue above the old one's, and overdue rows are deleted."
         )
         {
             files,
@@ -165,11 +163,7 @@ internal static class BackupCommand
             http,
             peer,
             cluster,
-            raise.Raise,
-            raise.Keep,
-            raise.Skip,
             later,
-            deadlines,
             replaces,
         };
         var archive = new ArchiveOptions(command, choosesFiles: true);
@@ -194,9 +188,7 @@ internal static class BackupCommand
                             .. OptionalArgument("--http", parsed.GetValue(http)),
                             .. OptionalArgument("--peer", parsed.GetValue(peer)),
                             .. OptionalArgument("--cluster", parsed.GetValue(cluster)),
-                            .. raise.ToArguments(parsed),
                             .. (string[])(parsed.GetValue(later) ? ["--rows-later"] : []),
-                            .. (string[])(parsed.GetValue(deadlines) ? [deadlines.Name] : []),
                             .. (string[])(parsed.GetValue(replaces) ? [replaces.Name] : []),
                         ],
                         ProgressOf(
@@ -217,12 +209,6 @@ internal static class BackupCommand
             Description =
                 "The new cluster replaces the site that was backed up, and connects to the other sites when it "
                 + "starts. Default: it waits for 'raftctl site name', because it may be a copy for a test.",
-        };
-
-    internal static Option<bool> KeepDeadlinesOption() =>
-        new("--keep-deadlines")
-        {
-            Description = "Lets rows and leases expire at their original times, instead of restarting each ttl.",
         };
 
     /// <summary>

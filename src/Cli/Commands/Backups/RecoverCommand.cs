@@ -33,8 +33,6 @@ internal static class RecoverCommand
             Description =
                 "Continues even if leaderless tables that were created after a skipped entry would start empty.",
         };
-        var deadlines = BackupCommand.KeepDeadlinesOption();
-        var raise = new RevisionOptions();
         var replaces = BackupCommand.ReplaceSiteOption();
         var command = new Command(
             "recover",
@@ -54,9 +52,6 @@ internal static class RecoverCommand
             accept,
             skip,
             empties,
-            deadlines,
-            raise.Raise,
-            raise.Keep,
             replaces,
         };
         command.SetAction(
@@ -77,8 +72,6 @@ internal static class RecoverCommand
                                     : []
                             ),
                             .. (string[])(context.Parsed.GetValue(empties) ? [empties.Name] : []),
-                            .. (string[])(context.Parsed.GetValue(deadlines) ? [deadlines.Name] : []),
-                            .. raise.ToArguments(context.Parsed),
                             .. (string[])(context.Parsed.GetValue(replaces) ? [replaces.Name] : []),
                         ]
                     )

@@ -25,7 +25,7 @@ internal static class ScratchNode
     /// <param name="parent">Where the folder is made; null for the system's temporary folder.</param>
     /// <param name="archive">The arguments of <c>backup restore</c> that name the archive and the target.</param>
     /// <param name="table">The table that will be read.</param>
-    /// <param name="read">Gets the archive's revision, if the node is beyond it. Returns the exit code.</param>
+    /// <param name="read">Gets the archive's revision, which the node is beyond. Returns the exit code.</param>
     internal static async Task<int> RunAsync(
         CommandContext context,
         string? parent,
@@ -59,7 +59,7 @@ internal static class ScratchNode
                 $"--peer={peer}",
             ];
             var program = NodeProgram.Find();
-            var start = program.Start(["backup", "restore", .. archive, .. nodeArguments, "--keep-revision", "--json"]);
+            var start = program.Start(["backup", "restore", .. archive, .. nodeArguments, "--json"]);
             start.RedirectStandardOutput = true;
             var (code, isMissing, revision) = await WhileRunningAsync(
                 start,
@@ -86,6 +86,7 @@ internal static class ScratchNode
             start = program.Start([
                 .. nodeArguments,
                 $"--admin-token-file={tokenFile}",
+                "--keep-history=forever",
                 "--log-level=error",
                 "--exit-with-parent",
             ]);
@@ -211,9 +212,7 @@ internal static class ScratchNode
             );
         }
 
-        // Repeated revocations make a revision, which the live cluster has used for another write.
-        var revision = (bool?)result["access"]?["repeated"] is true ? (long?)result["revision"] : null;
-        return (0, result["leaderless"]?[table]?["missing"] is not null, revision);
+        return (0, result["leaderless"]?[table]?["missing"] is not null, (long?)result["revision"]);
     }
 
     /// <summary>Waits without a time limit, because the node first imports the tables without a leader.</summary>

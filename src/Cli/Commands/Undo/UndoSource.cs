@@ -13,7 +13,7 @@ internal sealed record UndoSource(RaftClusterClient Cluster, long? Revision, Imp
 
     internal IReadOnlyList<IndexInfo> Indexes { get; private init; } = [];
 
-    /// <summary>The revision to which an archive was restored, if the restore has added revisions of its own.</summary>
+    /// <summary>The revision to which an archive was restored. The restore's own revisions follow it.</summary>
     internal long? RestoredTo { get; init; }
 
     internal string Name => Revision is { } at ? $"revision {at}" : "the archive";
@@ -65,7 +65,9 @@ internal sealed record UndoSource(RaftClusterClient Cluster, long? Revision, Imp
     internal IAsyncEnumerable<Row> List()
     {
         var query = new RangeQuery { Prefix = Plan.Prefix.Length > 0 ? Plan.Prefix : null };
-        var options = new ReadOptions { Revision = Revision };
+
+        // The restore has deleted the rows that are overdue today. Leaderless rows have no revisions.
+        var options = new ReadOptions { Revision = Revision ?? (Definition?.Leaderless is null ? RestoredTo : null) };
         return Definition is null ? AsyncEnumerable.Empty<Row>()
             : Plan.HasColumns ? Cluster.Table(Plan.Table!).ListAsync(query, options)
             : Cluster.ListAsync(query, options);

@@ -4,7 +4,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The range of revisions that a node retains, and the time of the oldest retained change.</summary>
-internal readonly record struct RetainedHistory(long Oldest, long Newest, DateTimeOffset? OldestAt)
+/// <param name="Skipped">How many of those a restore has skipped.</param>
+internal readonly record struct RetainedHistory(long Oldest, long Newest, DateTimeOffset? OldestAt, long Skipped)
 {
     public static RetainedHistory Of(NodeServices node)
     {
@@ -15,10 +16,12 @@ internal readonly record struct RetainedHistory(long Oldest, long Newest, DateTi
     public static RetainedHistory Of(IRowReader rows)
     {
         using var changes = rows.Changes(new ChangePosition(rows.OldestRevision, 0));
+        var (oldest, newest) = (rows.OldestRevision, rows.Position.Revision);
         return new(
-            rows.OldestRevision,
-            rows.Position.Revision,
-            changes.NextTransaction() ? UnixTime.FromMicroseconds(changes.Time) : null
+            oldest,
+            newest,
+            changes.NextTransaction() ? UnixTime.FromMicroseconds(changes.Time) : null,
+            Skipped: newest - oldest - rows.Gaps.Count(oldest, newest)
         );
     }
 

@@ -75,7 +75,13 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             return Compacted(start, view.OldestRevision, FromField) with { Revision = revision };
         }
 
-        return null;
+        if (start == 0)
+        {
+            return null;
+        }
+
+        var lost = ResumeAt is null ? view.Gaps.FindStart(start) : view.Gaps.Find(start);
+        return lost is { } gap ? RowsQuery.Skipped(view, start, gap, FromField) : null;
     }
 
     /// <summary>

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Api;
 /// <param name="revision">The oldest revision that stays readable; 0 when an age is given.</param>
 /// <param name="age">How long a revision stays readable after the next one; null when a revision is named.</param>
 /// <param name="raises">
-/// Whether the cluster jumps ahead to <paramref name="revision"/> if that is in the future. After a restore, this keeps
+/// Whether the cluster jumps ahead to <paramref name="revision"/> if that is in the future. After an import, this keeps
 /// it from reusing revisions that clients have already seen.
 /// </param>
 /// <param name="isForced">Whether to also drop the history that subscriptions have not delivered yet.</param>
@@ -113,7 +113,9 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             );
         }
 
-        var allowed = isForced ? new HeldHistory(floor, HeldBy: []) : LimitByHolds(request.Node, rows, floor);
+        var allowed = isForced
+            ? new HeldHistory(rows.Gaps.AtOrBefore(floor), HeldBy: [])
+            : LimitByHolds(request.Node, rows, floor);
         _heldBy = allowed.HeldBy;
 
         // The floor of a new cluster may be 0, but the lowest valid one is 1.

@@ -102,7 +102,7 @@ function roundTrips(add, { id, report }, { nodes, leader }) {
 }
 
 function retention(add, { id, view, report: { history, keepRevisions } }) {
-  const kept = history.revision - history.oldestRevision;
+  const kept = history.revision - history.oldestRevision - (history.skipped ?? 0);
   if (view.role === 'leader' && keepRevisions !== null && kept > keepRevisions + SPARE_REVISIONS) {
     add(
       'warning',

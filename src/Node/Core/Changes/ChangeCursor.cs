@@ -79,6 +79,12 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>The caller that it reads for; null for none. Callers take turns at scanning the change log.</summary>
     public string? Owner { get; init; }
 
+    /// <summary>
+    /// Whether a client has named its start. One among the revisions that a restore has skipped then counts as
+    /// compacted. A node that is joining learns of those only after the cursor has started.
+    /// </summary>
+    public bool IsOfClient { get; init; }
+
     /// <summary>The first revision that was not yielded completely.</summary>
     public long Next { get; private set; }
 
@@ -328,12 +334,16 @@ internal sealed class ChangeCursor : IDisposable
     private IRowReader? OpenView()
     {
         var view = _hasEverJoined ? _hub.Dropped.Read(Next) : _hub.Store.Read();
-        if (Next >= view.OldestRevision)
+
+        // A live cursor needs no check, because the hub drops its readers at a gap.
+        var gapEnd = IsOfClient && !IsLive ? view.Gaps.FindStart(Next)?.End ?? 0 : 0;
+        var oldest = Math.Max(view.OldestRevision, gapEnd);
+        if (Next >= oldest)
         {
             return view;
         }
 
-        OldestRevision = view.OldestRevision;
+        OldestRevision = oldest;
         view.Dispose();
         return null;
     }

@@ -47,7 +47,11 @@ internal sealed class Feed : IDisposable
         _hub = hub;
         _rows = withRows ? new SnapshotRows(filter, shaper, enveloped) { ResumeAt = resumeAt } : null;
         _events = enveloped ?? (IFeedEvents)new FeedEvents(filter, shaper);
-        _cursor = new ChangeCursor(hub, filter, next, takesEvents: _events is IEventReceiver) { Owner = owner };
+        _cursor = new ChangeCursor(hub, filter, next, takesEvents: _events is IEventReceiver)
+        {
+            Owner = owner,
+            IsOfClient = true,
+        };
         hub.Add(this);
     }
 

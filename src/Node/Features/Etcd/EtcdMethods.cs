@@ -371,7 +371,6 @@ internal sealed class EtcdMethods
         method.RequiredRight = EtcdPermissions.Of(method.Name);
         method.Capability = EtcdPermissions.CapabilityOf(method.Name);
         method.Kind = EtcdPermissions.KindOf(method.Name);
-        method.IndicatesUsage = EtcdUsageMarker.IsIndicatedBy(method.Name);
         _byGrpc.Add(grpc.Contains('.', StringComparison.Ordinal) ? $"/{grpc}" : $"/etcdserverpb.{grpc}", method);
         if (json is not null)
         {

@@ -37,7 +37,6 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
     private readonly EtcdAccess _access = new(api.Authenticator);
     private readonly int _maxMessageLength = api.Options.EtcdMaxRequest + GrpcFrames.Overhead;
     private readonly Probes _probes = new(api, session);
-    private readonly EtcdUsageMarker _usageMarker = new(api);
 
     public static bool Matches(HttpRequest request, string path) =>
         GrpcStream.Matches(request) || JsonMethodOf(path) is not null || Probes.Matches(request, path);
@@ -314,13 +313,6 @@ internal sealed class EtcdServer(Http.HttpServices api, NodeSession session)
         if (method.StaysOpen && OpenRequests.ReserveStream(http) is not null)
         {
             return EtcdStatus.TooManyRequests;
-        }
-
-        // Record that etcd's clients use this cluster. A restore then raises the revision, so that they never see it go
-        // back.
-        if (method.IndicatesUsage)
-        {
-            _usageMarker.Record();
         }
 
         return null;

@@ -109,7 +109,12 @@ internal sealed record PeerBody(
 );
 
 /// <summary>The range of revisions that are still readable, and the time of the oldest one.</summary>
-internal sealed record HistoryBody(long OldestRevision, long Revision, DateTimeOffset? OldestAt);
+internal sealed record HistoryBody(
+    long OldestRevision,
+    long Revision,
+    DateTimeOffset? OldestAt,
+    [Described("How many revisions of that range a restore or a recovery has skipped.")] long Skipped
+);
 
 /// <summary>
 /// The state of this node's replica of the tables without a leader. <c>Incomplete</c> counts the tables for which it

@@ -97,7 +97,7 @@ internal static class NodeView
                     peer.LinkFailure
                 )),
             ],
-            History: new(history.Oldest, history.Newest, history.OldestAt),
+            History: new(history.Oldest, history.Newest, history.OldestAt, history.Skipped),
             Incarnation: api.SessionHistory.FinalIncarnation,
             FirstWriteAt: TimeOf(status.FirstWriteTime),
             LastWriteAt: TimeOf(api.Store.Applied.Time),

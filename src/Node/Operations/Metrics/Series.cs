@@ -140,6 +140,10 @@ internal static class Series
         "raftcluster_oldest_revision",
         "The oldest revision that can be read."
     );
+    public static readonly SeriesDefinition HistoryRevisions = Gauge(
+        "raftcluster_history_revisions",
+        "Revisions that follow the oldest one, without those that a restore has skipped."
+    );
     public static readonly SeriesDefinition Proposals = Counter(
         "raftcluster_proposals_total",
         "Writes proposed to this node as leader, by outcome.",

@@ -46,8 +46,9 @@ internal sealed class ServingCollector(NodeOptions options, Health health, Fresh
         writer.Set(Series.FeedReaders, readersByPhase[(int)FeedPhase.Behind], "behind");
         writer.Set(Series.FeedReaders, readersByPhase[(int)FeedPhase.AtEnd], "end");
         writer.Set(Series.FeedReadersLimit, feeds.Limits.Readers);
-        writer.Set(Series.FeedLagRevisions, applied + 1 - oldestUnseen);
-        writer.Set(Series.FeedLagSeconds, oldestUnseen > applied ? 0 : AgeOf(oldestUnseen));
+        using var rows = feeds.Store.Read();
+        writer.Set(Series.FeedLagRevisions, rows.Gaps.Count(after: oldestUnseen - 1, applied));
+        writer.Set(Series.FeedLagSeconds, oldestUnseen > applied ? 0 : AgeOf(rows, oldestUnseen));
         writer.Count(Series.FeedClosed, feeds.ClosedSlow.Count, "slow");
         writer.Count(Series.FeedClosed, feeds.ClosedCompacted.Count, "compacted");
         writer.Count(Series.FeedClosed, feeds.ClosedStopping.Count, "stopping");
@@ -58,9 +59,8 @@ internal sealed class ServingCollector(NodeOptions options, Health health, Fresh
     /// The seconds since a revision was written, or since the oldest retained one if it was compacted. The times of
     /// changes are in microseconds since 1970.
     /// </summary>
-    private double AgeOf(long revision)
+    private double AgeOf(IRowReader rows, long revision)
     {
-        using var rows = feeds.Store.Read();
         using var changes = rows.Changes(new ChangePosition(Math.Max(revision, rows.OldestRevision)));
         return changes.NextTransaction()
             ? Math.Max(0, (feeds.Time.GetUtcNow() - DateTimeOffset.UnixEpoch).TotalSeconds - (changes.Time / 1e6))

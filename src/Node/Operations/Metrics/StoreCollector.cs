@@ -13,6 +13,7 @@ internal sealed class StoreCollector(NodeOptions options, IStateMachine store) :
         {
             writer.Set(Series.Revision, rows.Position.Revision);
             writer.Set(Series.OldestRevision, rows.OldestRevision);
+            writer.Set(Series.HistoryRevisions, rows.Gaps.Count(rows.OldestRevision, rows.Position.Revision));
             writer.Set(Series.Tables, rows.CountTables());
             writer.Set(
                 StorageSeries.FailedIndexes,

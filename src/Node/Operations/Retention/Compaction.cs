@@ -24,8 +24,7 @@ internal static class Compaction
     /// </summary>
     /// <param name="revision">The oldest revision that stays readable, at least 1.</param>
     /// <param name="raises">
-    /// Whether the current revision jumps to <paramref name="revision"/> if it is lower. A restore uses this to
-    /// continue above all revisions of the old cluster.
+    /// Whether the current revision jumps to <paramref name="revision"/> if it is lower.
     /// </param>
     public static Transaction Of(long revision, bool raises = false) =>
         Transaction.Of(new Operation.Compact(revision, raises));

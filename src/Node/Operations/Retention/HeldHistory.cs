@@ -27,6 +27,7 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> HeldBy)
         bool isDiskLow
     )
     {
+        floor = rows.Gaps.AtOrBefore(floor);
         if (isDiskLow)
         {
             return new HeldHistory(floor, []);
@@ -45,7 +46,7 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> HeldBy)
             }
         }
 
-        return new HeldHistory(lowest, holders);
+        return new HeldHistory(rows.Gaps.AtOrBefore(lowest), holders);
 
         // The floor for one reader: low enough for what it needs, but no older than its age limit allows.
         long FloorFor(long needed, TimeSpan limit)
@@ -56,18 +57,25 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> HeldBy)
             }
 
             var oldestAllowed = FloorOf(rows, new RetentionPolicy(Age: limit, Revisions: null), now);
-            return Math.Clamp(oldestAllowed, min: needed, max: floor);
+
+            // A hold starts anew with the first write after a restore, however old the backup was.
+            var isRestored = rows.Gaps.Last is { End: > 0 } gap && ChangeTimes.Of(rows, oldestAllowed) <= gap.Time;
+            return isRestored ? needed : Math.Clamp(oldestAllowed, min: needed, max: floor);
         }
     }
 
     /// <summary>The oldest revision that a policy retains, ignoring held history.</summary>
-    public static long FloorOf(IRowReader rows, RetentionPolicy policy, DateTimeOffset now) =>
-        policy.FloorOf(
+    public static long FloorOf(IRowReader rows, RetentionPolicy policy, DateTimeOffset now)
+    {
+        var newest = rows.Position.Revision;
+        var withGaps = policy.Revisions is { } count ? newest - rows.Gaps.Back(newest, count) : (long?)null;
+        return (policy with { Revisions = withGaps }).FloorOf(
             rows.OldestRevision,
-            rows.Position.Revision,
+            newest,
             revision => UnixTime.FromMicroseconds(ChangeTimes.Of(rows, revision)),
             now
         );
+    }
 
     /// <summary>Whether this node's disk is low, or another voter has reported a low disk.</summary>
     public static bool IsDiskLow(IClusterStatus cluster, DiskSpace? local) =>

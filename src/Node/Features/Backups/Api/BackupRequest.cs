@@ -146,7 +146,7 @@ internal static class BackupRequest
         {
             return new Problem(
                 ProblemCode.Compacted,
-                $"revision {since} was compacted, so the changes since then are no longer available; the oldest "
+                $"revision {since} was compacted, or is from before a restore or recovery; the oldest "
                     + $"revision that an incremental backup can build on is {oldest}: take a full backup",
                 Since
             )

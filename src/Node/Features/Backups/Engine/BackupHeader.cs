@@ -145,10 +145,6 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public ImmutableArray<string> IncompleteTables { get; init; }
 
-    /// <summary>Whether etcd's clients have used the cluster.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-    public bool EtcdClients { get; init; }
-
     /// <summary>Whether the node required tokens, as a restored one then does too.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool RequiresTokens { get; init; }

@@ -261,7 +261,7 @@ public sealed class BackupSource(
         }
 
         // An increment has consecutive revisions, so it can't cross those that a restore has skipped.
-        var oldest = Math.Max(view.OldestRevision, Notes.SkippedToOf(view));
+        var oldest = Math.Max(view.OldestRevision, view.Gaps.Last.End);
 
         // There is no revision 0, so a history that begins with revision 1 is complete.
         var hasWholeHistory = since <= 0 && oldest <= 1;
@@ -343,7 +343,6 @@ public sealed class BackupSource(
             Kind = kind,
             // A node below the floor makes backups too, and writes the same kinds of parts.
             StateVersion = Math.Max(status.StateVersion, EntryFormats.Floor),
-            EtcdClients = Notes.HasEtcdClients(rows),
             RequiresTokens = options.Security.Admins is not null,
             RequiresClientCertificates = options.Tls is { IsClientRequired: true },
             Production = options.IsProduction,

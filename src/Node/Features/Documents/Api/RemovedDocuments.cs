@@ -30,7 +30,12 @@ internal sealed class RemovedDocuments(NodeServices node)
     /// <summary>Follows the change log until the leadership ends.</summary>
     public async Task RunAsync(CancellationToken leadershipEnded)
     {
-        var next = node.Store.Applied.Revision - RepeatedRevisions;
+        long next;
+        using (var rows = node.Store.Read())
+        {
+            next = rows.Gaps.Back(rows.Position.Revision, RepeatedRevisions);
+        }
+
         while (!leadershipEnded.IsCancellationRequested)
         {
             var late = new List<(DocumentName Document, string Id)>();

@@ -34,7 +34,7 @@ internal static class RangeResponses
             return EtcdStatus.FutureRevision;
         }
 
-        if (revision > 0 && revision < rows.OldestRevision)
+        if (revision > 0 && (revision < rows.OldestRevision || rows.Gaps.Find(revision) is not null))
         {
             return EtcdStatus.Compacted;
         }

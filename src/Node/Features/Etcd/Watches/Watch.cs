@@ -60,7 +60,12 @@ internal sealed class Watch : IDisposable
 
         _filtersAll = operations.Count == 0;
         var filter = new ChangeFilter(TableNames.KeyValue, PrefixOf(Keys), [.. operations]);
-        Cursor = new ChangeCursor(hub, filter, start, wake: () => wake(this)) { Keys = Keys, Owner = owner };
+        Cursor = new ChangeCursor(hub, filter, start, wake: () => wake(this))
+        {
+            Keys = Keys,
+            Owner = owner,
+            IsOfClient = true,
+        };
     }
 
     /// <summary>Its reservation, which is released with it; null if its stream's reservation covers it.</summary>

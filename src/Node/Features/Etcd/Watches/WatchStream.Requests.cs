@@ -4,6 +4,7 @@ using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Rows;
 using RaftCluster.Node.Features.Etcd.Wire;
 using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Etcd.Watches;
 
@@ -96,8 +97,23 @@ internal sealed partial class WatchStream
                 Created = true,
             }
         );
+        if (request.StartRevision > 0 && FindDivergence(start) is { } gap)
+        {
+            await CancelWatchAsync(watch, EtcdStatus.Compacted.Text, gap.End);
+            return;
+        }
+
         // Queue its first read, because it may start in the past.
         MakeDue(watch);
+    }
+
+    /// <summary>
+    /// etcd's clients send no session that would reveal a recovery, so their cache could keep a write that it left out.
+    /// </summary>
+    private RevisionGap? FindDivergence(long start)
+    {
+        using var rows = api.Store.Read();
+        return start < rows.OldestRevision ? null : rows.Gaps.FindDivergence(start);
     }
 
     /// <summary>Why the watch can't be created, in etcd's words; null if it can.</summary>

@@ -40,12 +40,6 @@ internal abstract class EtcdMethod : RpcMethod
     public bool StaysOpen => IsStream || Waits;
 
     /// <summary>
-    /// Whether a call shows that clients rely on etcd's revisions or leases. The cluster records that, so that a
-    /// restore raises the revision, and those clients never see it go back.
-    /// </summary>
-    public bool IndicatesUsage { get; set; }
-
-    /// <summary>
     /// Replaces a status after which the client could apply a write twice. etcd's Go client sends any call again that
     /// ends with <c>DeadlineExceeded</c> or <c>Canceled</c>, although it may have been applied. So a call that may have
     /// written ends with <see cref="EtcdStatus.TimedOut"/> instead, as in etcd. That client does not repeat it then.

@@ -41,7 +41,7 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
             if (skipped == MaxSkipped || !StoresOnlyPosition(iterator))
             {
                 return new SiteBacklog(
-                    Revisions: rows.Position.Revision - neededAfter - skipped,
+                    Revisions: rows.Gaps.Count(neededAfter, rows.Position.Revision) - skipped,
                     Age: TimeSpan.FromMicroseconds(Math.Max(0, now - iterator.Time))
                 );
             }

@@ -59,8 +59,12 @@ internal sealed partial class SitePageBuilder
     {
         // Before and Last give the positions of the transaction before the page, and of its last one. If Before
         // differs from the previous page's Last, the requesting site knows that this site was rolled back.
-        var before = LinkPosition.Of(_rows, from - 1);
-        var isCompacted = from < _rows.OldestRevision;
+        // A revision that a restore has skipped is in the restore's timeline, so it differs from the lost one.
+        var gap = _rows.Gaps.FindStart(from);
+        var before = gap is { } lost
+            ? new LinkPosition(from - 1, lost.Time, _rows.Timelines.At(from - 1).Timeline)
+            : LinkPosition.Of(_rows, from - 1);
+        var isCompacted = from < _rows.OldestRevision || gap is not null;
         var isNothingNew = from > Head.Revision;
         if (isCompacted || isNothingNew)
         {

@@ -37,7 +37,7 @@ internal sealed class TablePageReader(IRowReader rows, Table table, long revisio
     /// <param name="withLost">False to end before the lost versions, which a comparison ignores.</param>
     public SitePage Read(byte[] after, bool withLost)
     {
-        if (revision < rows.OldestRevision)
+        if (revision < rows.OldestRevision || rows.Gaps.Find(revision) is not null)
         {
             // The revision is compacted. A page without changes reports that, because the Next of its head still has
             // the initial value, PageHead.Compacted.

@@ -97,6 +97,11 @@ internal static class SubscriptionChecks
             return Problem.Malformed("from", $"from is {from}, but the newest revision is {newest}");
         }
 
+        if (from > oldest && rows.Gaps.FindStart(from.Value) is { } gap)
+        {
+            return RowsQuery.Skipped(rows, from.Value, gap, "from");
+        }
+
         // An event needs the rows as they were before it, so the oldest revision itself can't be delivered.
         return from is > 0 and var first && !EventRenderer.HasRevision(rows, first)
             ? new Problem(

@@ -19,7 +19,7 @@ internal static class StatusBuilder
         // from next - 1.
         var next = ledger.Window.Next;
         var events = ledger.Window.Events;
-        var revisionsBehind = Math.Max(0, rows.Position.Revision - next + 1);
+        var revisionsBehind = Math.Max(0, rows.Gaps.Count(after: next - 1, rows.Position.Revision));
         var isLost = !EventRenderer.HasRevision(rows, next);
         var since = TimeOfOldestChange(ledger.Window, rows, isInHistory: revisionsBehind > 0 && !isLost);
         var seconds = since is { } time ? SecondsOf(now - UnixTime.FromMicroseconds(time)) : 0;

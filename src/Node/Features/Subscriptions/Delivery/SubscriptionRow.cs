@@ -1,5 +1,4 @@
 using System.Text;
-using RaftCluster.Node.Core.Changes;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
 
@@ -32,33 +31,4 @@ internal sealed record SubscriptionRow(string Name, Row Row)
         rows.ProgressOf(Name, ProgressPart.Position) is { } record
             ? SubscriptionProgress.Read(record)
             : new SubscriptionProgress(Cluster: 0, new EventPosition(Row.Created + 1, 0));
-
-    /// <summary>
-    /// Whether the history may have events that it has not finished. This works without a running subscription.
-    /// </summary>
-    public bool HasBacklog(IRowReader rows, SubscriptionProgress progress)
-    {
-        // Next is the oldest revision with unfinished events. It equals RowsAt while the rows that existed at the
-        // subscription's start are being delivered. If the history at Next is gone, a backlog can't be ruled out.
-        if (progress.Next == progress.RowsAt || !EventRenderer.HasRevision(rows, progress.Next))
-        {
-            return true;
-        }
-
-        var filter = new ChangeFilter(Definition.Table, Definition.PrefixBytes(), Definition.On.AsSpan());
-        using var iterator = rows.Changes(new ChangePosition(progress.Next));
-        while (iterator.NextTransaction())
-        {
-            while (iterator.NextChange())
-            {
-                // System tables, whose names start with $, have no events.
-                if (iterator.Table[0] != '$' && filter.Wants(iterator.Kind, iterator.Table, iterator.Key))
-                {
-                    return true;
-                }
-            }
-        }
-
-        return false;
-    }
 }
