@@ -83,7 +83,11 @@ internal static class Rejections
             .Replace(" is no JSON object", " is not a JSON object", StringComparison.Ordinal)
             .Replace("of which a part could be kept", "whose value or lease could be kept", StringComparison.Ordinal)
             .Replace("as many as may go at once", "the maximum for one lease", StringComparison.Ordinal)
-            .Replace("once it has heard all", "only after it has caught up with all", StringComparison.Ordinal);
+            .Replace(
+                "once it has heard all other sites",
+                "only after it has caught up with all other sites, or after 'raftctl site resume'",
+                StringComparison.Ordinal
+            );
 
     /// <summary>The error for a write whose idempotency key was used by a different request.</summary>
     public static Problem KeyReused(long revision) =>
