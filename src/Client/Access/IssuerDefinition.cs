@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace RaftCluster.Client;
 
@@ -78,4 +79,9 @@ public sealed record IssuerInfo(
     IReadOnlyList<string> KeyIds,
     string? Error,
     long Revision
-) : IssuerDefinition(Issuer, Audience);
+) : IssuerDefinition(Issuer, Audience)
+{
+    /// <summary>Whether a restore has disabled it. Nodes reject its JWTs until it is enabled.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Disabled { get; init; }
+}

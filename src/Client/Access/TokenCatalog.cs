@@ -60,6 +60,27 @@ public sealed record TokenInfo(string Name, TokenRole Role, IReadOnlyList<string
     /// <summary>The parts of the API that are taken away from it; null for none.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyList<string>? Without { get; init; }
+
+    /// <summary>Whether a restore has disabled it. Nodes reject it until it is enabled.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool Disabled { get; init; }
+}
+
+/// <summary>The kinds of objects that give access.</summary>
+[JsonConverter(typeof(WordConverter<AccessKind>))]
+public enum AccessKind
+{
+    /// <summary>A token, or a user of etcd's API.</summary>
+    [JsonStringEnumMemberName("token")]
+    Token,
+
+    /// <summary>A role of etcd's API.</summary>
+    [JsonStringEnumMemberName("role")]
+    Role,
+
+    /// <summary>An issuer of JWTs.</summary>
+    [JsonStringEnumMemberName("issuer")]
+    Issuer,
 }
 
 /// <summary>
@@ -169,6 +190,19 @@ public sealed class TokenCatalog
             : Requests.Body(response, ClientJson.Default.TokenInfo, Outcome.Applied);
     }
 
+    /// <summary>Enables a token, role or issuer that a restore or a recovery has disabled.</summary>
+    /// <param name="kind">What it is.</param>
+    /// <param name="name">Its name.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>Whether it exists.</returns>
+    public async Task<bool> EnableAsync(AccessKind kind, string name, CancellationToken cancellation = default)
+    {
+        var body = JsonSerializer.SerializeToUtf8Bytes(new EnableBody(kind, name), ClientJson.Default.EnableBody);
+        var options = WriteOptions.Default with { ContentType = "application/json" };
+        var call = _requests.Write("access.enable", HttpMethod.Post, "/v1/enable", body, options);
+        return (await _dispatcher.SendAsync(call, cancellation)).Status is not HttpStatusCode.NotFound;
+    }
+
     /// <summary>Returns a token's rights and the hash of its secret, as JSON for <see cref="ImportAsync"/>.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="cancellation">Cancels the call.</param>
@@ -276,5 +310,7 @@ internal sealed record NewToken(
     IReadOnlyDictionary<string, long>? Limits = null,
     IReadOnlyList<string>? Without = null
 );
+
+internal sealed record EnableBody(AccessKind Kind, string Name);
 
 internal sealed record TokensBody(IReadOnlyList<TokenInfo>? Items);

@@ -30,6 +30,7 @@ namespace RaftCluster.Client;
 [JsonSerializable(typeof(LoadedBody))]
 [JsonSerializable(typeof(ComparedCopies))]
 [JsonSerializable(typeof(NewToken))]
+[JsonSerializable(typeof(EnableBody))]
 [JsonSerializable(typeof(TokensBody))]
 [JsonSerializable(typeof(TokenChange))]
 [JsonSerializable(typeof(CallersBody))]

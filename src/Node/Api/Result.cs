@@ -86,6 +86,9 @@ internal abstract record Result
 
     public sealed record TokenFound(long Revision, NamedToken Token) : Result;
 
+    /// <summary>A token, role or issuer is enabled.</summary>
+    public sealed record Enabled(long Revision) : Result;
+
     public sealed record TokensListed(long Revision, IReadOnlyList<NamedToken> Items) : Result;
 
     /// <summary>A lock that is held, or guards rows.</summary>

@@ -232,6 +232,7 @@ internal static partial class Routes
             CheckScope = EarlyRejection.NoCheck,
         },
         new("/v1/tokens", Get(ReadTokens.RespondAsync, TokenSpec.List)),
+        new("/v1/enable", Post(Audited.As("access.enable", EnableAccess.RespondAsync), TokenSpec.Enable)),
         new("/v1/whoami", Get(WhoAmI.RespondAsync, WhoAmI.Describe)) { RightToRead = Permissions.Identify },
         new("/v1/leases", Get(ReadLeases.RespondAsync, LeaseSpec.List), Post(GrantLease.RespondAsync, LeaseSpec.Grant))
         {

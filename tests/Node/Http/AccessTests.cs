@@ -123,6 +123,7 @@ public sealed partial class AccessTests : IDisposable
                 "GET /v1/tokens/{name}",
                 "PUT /v1/tokens/{name}",
                 "PATCH /v1/tokens/{name}",
+                "POST /v1/enable",
                 "GET /v1/node/callers",
                 "GET /v1/cluster/top",
                 "DELETE /v1/tokens/{name}",

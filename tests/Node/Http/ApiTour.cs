@@ -177,6 +177,7 @@ internal static class ApiTour
         200 GET /v1/issuers/a
         200 GET /v1/issuers
         200 POST /v1/issuers/a/refresh
+        200 POST /v1/enable {"kind":"issuer","name":"a"}
         200 DELETE /v1/issuers/a
         200 GET /v1/whoami
         400 PATCH /v1/members/n1 {}

@@ -162,6 +162,10 @@ public sealed class DescribedAnswerTests
 
         Check(new("429", "GET", "/v1/whoami"), limited);
         Check(new("200", "GET", "/v1/node/callers"), await node.DoAsync("GET /v1/node/callers"));
+        node.Disable("token", "t");
+        node.Disable("issuer", "a");
+        Check(new("200", "GET", "/v1/tokens/t"), await node.DoAsync("GET /v1/tokens/t"));
+        Check(new("200", "GET", "/v1/issuers/a"), await node.DoAsync("GET /v1/issuers/a"));
     }
 
     /// <summary>Checks a node whose disk is full, and which finds itself at another member's address.</summary>

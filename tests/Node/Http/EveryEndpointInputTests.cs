@@ -107,8 +107,7 @@ public sealed partial class EveryEndpointInputTests
     /// <summary>Parameters that have no wrong value, or whose wrong value is no malformed request.</summary>
     private static readonly HashSet<string> _free =
     [
-        // An unknown code or file is a resource that is not there; a media type that is not served falls back to the
-        // first one.
+        // An unknown code or file is an absent resource. A media type that is not served falls back to the first one.
         "path code",
         "path file",
         "header Accept",
@@ -274,6 +273,7 @@ public sealed partial class EveryEndpointInputTests
             ("""{"limits":{"requests":1.5}}""", "limits.requests"),
             ("""{"without":["locks"]}""", "without"),
         ],
+        ["POST /v1/enable"] = [("", "body"), ("[]", "body"), ("{}", "kind"), ("""{"kind":"role"}""", "name")],
         ["PUT /v1/issuers/{name}"] = [("", "body"), ("[]", "body"), ("{", "body"), ("{}", "issuer")],
         ["PUT /v1/sites/{name}"] =
         [

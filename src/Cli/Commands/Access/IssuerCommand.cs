@@ -51,6 +51,7 @@ internal static class IssuerCommand
             list,
             WithName("show", "Prints an issuer as JSON, in the format that 'create' accepts.", ShowAsync),
             WithName("refresh", "Fetches an issuer's keys now, and prints their ids.", RefreshAsync),
+            EnableCommand.Create(terminal, globals, "enable", AccessKind.Issuer),
             WithName("delete", "Deletes an issuer. From then on nodes reject its JWTs.", DeleteAsync),
         };
 
@@ -80,7 +81,7 @@ internal static class IssuerCommand
                 continue;
             }
 
-            string[] cells = [issuer.Name, issuer.Issuer, issuer.Audience, KeysOf(issuer), issuer.Error ?? ""];
+            string[] cells = [issuer.Name, issuer.Issuer, issuer.Audience, KeysOf(issuer), TroubleOf(issuer) ?? ""];
             list.Add(Array.ConvertAll(cells, static cell => RowText.Printable(cell)));
         }
 
@@ -112,7 +113,7 @@ internal static class IssuerCommand
     {
         var terminal = context.Terminal;
         await terminal.Out.WriteLineAsync(context.Json ? JsonOf(issuer) : $"keys: {RowText.Printable(KeysOf(issuer))}");
-        if (issuer.Error is { } error && !context.Json)
+        if (TroubleOf(issuer) is { } error && !context.Json)
         {
             await terminal.Error.WriteLineAsync($"warning: {RowText.Printable(error)}");
         }
@@ -148,6 +149,9 @@ internal static class IssuerCommand
                 .Where(static parts => parts.Length > 1)
                 .Select(static parts => parts[0]);
     }
+
+    private static string? TroubleOf(IssuerInfo issuer) =>
+        issuer.Disabled ? $"disabled by a restore: 'raftctl issuer enable {issuer.Name}' enables it" : issuer.Error;
 
     private static string KeysOf(IssuerInfo issuer) =>
         string.Join(' ', issuer.KeyIds.Select(static id => id.Length == 0 ? "(no id)" : id).DefaultIfEmpty("(none)"));

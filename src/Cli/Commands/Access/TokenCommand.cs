@@ -18,6 +18,8 @@ internal static class TokenCommand
             Set(terminal, globals),
             TokenUsageCommand.Create(terminal, globals),
             Revoke(terminal, globals),
+            EnableCommand.Create(terminal, globals, "enable", AccessKind.Token),
+            EnableCommand.Create(terminal, globals, "enable-role", AccessKind.Role),
             TokenRotation.Create(terminal, globals),
         };
 
@@ -211,6 +213,11 @@ internal static class TokenCommand
                         }
 
                         rights.AddRange(LimitOptions.Describe(token));
+                        if (token.Disabled)
+                        {
+                            rights.Add("disabled");
+                        }
+
                         // A terminal gets the cells of a table, and a pipe gets one line with tabs.
                         list.Add(
                             [token.Name, role, string.Join("; ", rights)],

@@ -57,8 +57,8 @@ internal sealed class Authenticator(
     public ICallerSource Users { get; set; } = null!;
 
     /// <summary>
-    /// Identifies the caller from the local rows, without waiting. Returns null if the credentials are unknown or
-    /// expired.
+    /// Identifies the caller from the local rows, without waiting. Returns null if the credentials are unknown,
+    /// disabled or expired.
     /// </summary>
     public Caller? Find(in Credentials credentials)
     {
@@ -68,7 +68,7 @@ internal sealed class Authenticator(
             return FindByHeader(credentials.Authorization, credentials.Grace);
         }
 
-        return TokenName.IsValid(name) && ReadToken(name) is var (row, caller) && !HasExpired(row, credentials.Grace)
+        return TokenName.IsValid(name) && ReadToken(name) is var (row, caller) && IsValid(row, credentials.Grace)
             ? caller
             : null;
     }
@@ -100,9 +100,9 @@ internal sealed class Authenticator(
             return (caller, null);
         }
 
-        if (ReadToken(name) is var (row, _) && HasExpired(row))
+        if (ReadToken(name) is var (row, _) && !IsValid(row))
         {
-            return (null, Expired(row));
+            return (null, WhyInvalid(name, row));
         }
 
         return (
@@ -179,22 +179,25 @@ internal sealed class Authenticator(
             return (caller, null);
         }
 
-        // Only a client that has the secret is told that the token has expired.
-        return ReadToken(name) is var (row, _) && HasExpired(row) && row.MatchesSecret(token.AsSpan(name.Length + 1))
-            ? (null, Expired(row))
+        // Only a client that has the secret is told that the token is disabled or has expired.
+        return ReadToken(name) is var (row, _) && !IsValid(row) && row.MatchesSecret(token.AsSpan(name.Length + 1))
+            ? (null, WhyInvalid(name, row))
             : (null, Unknown(token));
     }
 
     private Problem Unknown(string token) =>
         Unauthenticated(Users.ExplainUnknown(token, admins.IsJoinToken ? UnknownAtReplica : UnknownToken));
 
-    public bool HasExpired(TokenRow row) => HasExpired(row, TimeSpan.Zero);
+    /// <summary>Whether a token admits its holder: it is not disabled, and has not expired.</summary>
+    public bool IsValid(TokenRow row, TimeSpan grace = default) =>
+        !row.IsDisabled && (row.Expires is not { } end || cluster.Clock.GetUtcNow() - grace < end);
 
-    private bool HasExpired(TokenRow row, TimeSpan grace) =>
-        row.Expires is { } end && cluster.Clock.GetUtcNow() - grace >= end;
-
-    private static Problem Expired(TokenRow row) =>
-        Unauthenticated($"the token expired at {Measures.FormatMoment(row.Expires!.Value)}");
+    private static Problem WhyInvalid(string name, TokenRow row) =>
+        Unauthenticated(
+            row.IsDisabled
+                ? $"a restore has disabled the token: an administrator can run '{Enabling.CommandFor("token", name)}'"
+                : $"the token expired at {Measures.FormatMoment(row.Expires!.Value)}"
+        );
 
     private static Problem Unauthenticated(string detail) => new(ProblemCode.Unauthenticated, detail, "Authorization");
 
@@ -222,7 +225,7 @@ internal sealed class Authenticator(
         token.LastIndexOf('.') is var dot and > 0 && TokenName.IsValid(token[..dot]) ? token[..dot].ToString() : null;
 
     private Caller? FindBySecret(string name, ReadOnlySpan<char> secret, TimeSpan grace) =>
-        ReadToken(name) is var (row, caller) && row.MatchesSecret(secret) && !HasExpired(row, grace) ? caller : null;
+        ReadToken(name) is var (row, caller) && row.MatchesSecret(secret) && IsValid(row, grace) ? caller : null;
 
     // Reads a token's row. The parsed token is cached until that row or one of its roles changes.
     private (TokenRow Row, Caller Caller)? ReadToken(string name)
@@ -279,10 +282,11 @@ internal sealed class Authenticator(
             var roles = token.Roles.Select(role => role.Find(rows)).ToList();
             if (roles.Count > 0)
             {
-                caller = RoleRights.Join(
-                    caller,
-                    [.. roles.OfType<Row>().SelectMany(static role => RoleRow.Read(role.Value).Permissions)]
-                );
+                var enabled = roles
+                    .OfType<Row>()
+                    .Select(static role => RoleRow.Read(role.Value))
+                    .Where(static role => !role.IsDisabled);
+                caller = RoleRights.Join(caller, [.. enabled.SelectMany(static role => role.Permissions)]);
             }
 
             return new CachedToken(

@@ -36,6 +36,9 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
     /// </summary>
     public const int MaxRowLength = 256 << 10;
 
+    /// <summary>Whether a restore or a recovery has disabled it, so that its users get nothing from it.</summary>
+    public bool IsDisabled { get; init; }
+
     /// <summary>Finds a role's row; null when there is none.</summary>
     public static Row? Find(IRowReader rows, string name) =>
         Encoding.UTF8.GetBytes(name) is { Length: >= 1 and <= MaxNameLength } key
@@ -55,17 +58,21 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
                     item.GetProperty("read").GetBoolean(),
                     item.GetProperty("write").GetBoolean()
                 )),
-        ]);
+        ])
+        {
+            IsDisabled = Enabling.IsDisabled(json.RootElement),
+        };
     }
 
     /// <summary>The role with a permission, which replaces one for the same keys.</summary>
     public RoleRow With(KeyPermission granted) =>
-        new(
-            Permissions
+        this with
+        {
+            Permissions = Permissions
                 .RemoveAll(granted.HasKeysOf)
                 .Add(granted)
-                .Sort(static (left, right) => left.Key.AsSpan().SequenceCompareTo(right.Key))
-        );
+                .Sort(static (left, right) => left.Key.AsSpan().SequenceCompareTo(right.Key)),
+        };
 
     public byte[] ToJson() =>
         Core.Tables.JsonText.Write(json =>
@@ -87,6 +94,7 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
             }
 
             json.WriteEndArray();
+            Enabling.WriteField(json, IsDisabled);
             json.WriteEndObject();
         });
 }

@@ -37,6 +37,9 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     /// </summary>
     public bool IsRoleImplicit { get; init; }
 
+    /// <summary>Whether a restore or a recovery has disabled it, so that it admits nobody.</summary>
+    public bool IsDisabled { get; init; }
+
     /// <summary>The value of <see cref="IsRoleImplicit"/> in a row without it. Only etcd's API stores a salt.</summary>
     private bool IsRoleImplicitByDefault => Right == Right.Monitor && Password is not null;
 
@@ -81,6 +84,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
                 ? [.. roles.EnumerateObject().Select(static role => new RoleGrant(role.Name, role.Value.GetInt64()))]
                 : [],
             Expires = root.TryGetProperty("expires", out var expires) ? expires.GetDateTimeOffset() : null,
+            IsDisabled = Enabling.IsDisabled(root),
             Limits = CallerLimits.Read(reader),
             Without = Capabilities.ReadWithout(reader),
             Password = root.TryGetProperty("salt", out var salt)
@@ -142,6 +146,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
             json.WriteString("expires", expires.UtcDateTime);
         }
 
+        Enabling.WriteField(json, IsDisabled);
         Limits.Write(json);
         Capabilities.WriteWithout(json, Without);
         if (On.IsEmpty)

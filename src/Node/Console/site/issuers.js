@@ -76,7 +76,7 @@ export function mount(root) {
     );
   }
 
-  function edit({ name: called, keyIds, error, revision, ...specified }) {
+  function edit({ name: called, keyIds, error, disabled, revision, ...specified }) {
     edited = { called, revision };
     name.value = called;
     definition.value = JSON.stringify(specified, null, 2);
@@ -151,9 +151,10 @@ function rulesOf({ rules = [], deny = [], limits = {} }) {
   ];
 }
 
-function keysOf({ keyIds, error }) {
+function keysOf({ name, keyIds, error, disabled }) {
   return [
     keyIds.length > 0 ? named(keyIds.map(id => id || '(no id)').join(', ')) : badge('none', 'bad'),
+    disabled && line(badge('disabled', 'bad'), ` by a restore: ${raftctl('issuer enable', name)}`),
     error && line(badge('error', 'warn'), ' ', visible(error)),
   ];
 }

@@ -41,6 +41,7 @@ export function mount(root) {
         name: 'Role',
         cell: token => [
           badge(token.role, TONES[token.role]),
+          token.disabled && [' ', badge('disabled', 'bad'), muted(` ${raftctl('token enable', token.name)}`)],
           token.roles && muted(` and ${visible(token.roles.join(', '))}`),
         ],
       },

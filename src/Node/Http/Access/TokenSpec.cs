@@ -7,7 +7,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Access;
 
-/// <summary>Describes <c>/v1/tokens</c> for the OpenAPI document.</summary>
+/// <summary>Describes <c>/v1/tokens</c> and <c>/v1/enable</c> for the OpenAPI document.</summary>
 internal static class TokenSpec
 {
     private static readonly Schema _role = Words(Rights.Names)
@@ -44,6 +44,7 @@ internal static class TokenSpec
                     "The roles with key ranges that were granted through the etcd API. "
                         + "They add to the token's rights in the table kv."
                 ),
+                Optional("disabled", Bool, "Present if a restore has disabled the token. Nodes reject it."),
                 Required("revision", Long, "The revision at which the token was created or last changed.")
             )
             .Described("A token, without its secret.")
@@ -134,6 +135,23 @@ internal static class TokenSpec
             Parameters = [_name, .. RequestHeaders.OfWrites],
             Body = Body.Json(LimitSpec.Change),
             Responses = [new(200, "The token after the change.", Body.Json(_token), Replayed)],
+            Problems = [Absent, NotSupported, DiskFull],
+        };
+
+    public static EndpointSpec Enable() =>
+        new("enableAccess", "Enables a token, role or issuer that a restore or a recovery has disabled.")
+        {
+            Parameters = [.. RequestHeaders.OfWrites],
+            Body = Body.Json(ObjectOf(Required("kind", Words(Enabling.Kinds)), Required("name", Text)).Closed()),
+            Responses =
+            [
+                new(
+                    200,
+                    "It is enabled.",
+                    Body.Json(ObjectOf(Required("revision", Long), Required("enabled", Exactly(true)))),
+                    Replayed
+                ),
+            ],
             Problems = [Absent, NotSupported, DiskFull],
         };
 

@@ -40,6 +40,7 @@ internal static class ResultResponses
             Result.LeaseGranted granted => WriteResponseAsync(call, granted),
             Result.LockHeld held => WriteResponseAsync(call, held),
             Result.LockReleased released => OkAsync(call, released.Revision, "\"released\":true"),
+            Result.Enabled enabled => OkAsync(call, enabled.Revision, "\"enabled\":true"),
             Result.Compacted compacted => CompactHistory.WriteResponseAsync(call, compacted),
             Result.TokenCreated created => WriteResponseAsync(call, created),
             Result.Batched batched => PostBatch.WriteResponseAsync(call, batched),

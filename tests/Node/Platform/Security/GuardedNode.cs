@@ -1,7 +1,9 @@
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Node.Platform.Security;
@@ -52,6 +54,14 @@ internal sealed class GuardedNode(TestNode node, string file) : IAsyncDisposable
 
     public async Task<string> MakeTokenAsync(string name, string body) =>
         (await DoAsync($"PUT /v1/tokens/{name} {body}")).Json.GetProperty("token").GetString()!;
+
+    /// <summary>Disables a token, role or issuer, as a restore does.</summary>
+    public void Disable(string kind, string name)
+    {
+        var (key, patch) = (Encoding.UTF8.GetBytes(name), Encoding.UTF8.GetBytes("{\"disabled\":true}"));
+        var merge = new Operation.Patch(Enabling.TableOf(kind), key, patch, MustExist: true);
+        node.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of(merge)));
+    }
 
     public async Task<long> GrantLeaseAsync(string token = Admin) =>
         (await DoAsync("POST /v1/leases {'ttl':'1h'}", token)).Json.GetProperty("id").GetInt64();

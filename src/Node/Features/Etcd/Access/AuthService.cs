@@ -76,7 +76,7 @@ internal sealed class AuthService(
     }
 
     /// <summary>Derives the user's secret from the password, and responds with the complete token.</summary>
-    /// <returns>The response; null without such a user, for a wrong password, or for an expired token.</returns>
+    /// <returns>The response; null for a wrong password, or an unknown, disabled or expired user.</returns>
     private async ValueTask<Reply?> TryPasswordLoginAsync(EtcdCall call, AuthenticateRequest request, TokenRow? user)
     {
         if (user is null)
@@ -98,7 +98,7 @@ internal sealed class AuthService(
             return (Reply)EtcdStatus.TooManyRequests;
         }
 
-        return secret is not null && !authenticator!.HasExpired(user)
+        return secret is not null && authenticator!.IsValid(user)
             ? Reply.Of(
                 new AuthenticateResponse { Header = headers.At(revision: 0), Token = $"{request.Name}.{secret}" }
             )

@@ -104,7 +104,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
             request.Role,
             role =>
                 role.Permissions.Any(revoked.HasKeysOf)
-                    ? StoreRole(new RoleRow(role.Permissions.RemoveAll(revoked.HasKeysOf)))
+                    ? StoreRole(role with { Permissions = role.Permissions.RemoveAll(revoked.HasKeysOf) })
                     : EtcdStatus.PermissionNotGranted,
             new AuthRoleRevokePermissionResponse { Header = headers.At(NoRevision) }
         );

@@ -19,6 +19,9 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
     /// <summary>The ids of the keys that the provider has withdrawn most recently, the newest first.</summary>
     public ImmutableArray<string> Withdrawn { get; init; } = [];
 
+    /// <summary>Whether a restore or a recovery has disabled it, so that its JWTs are rejected.</summary>
+    public bool IsDisabled { get; init; }
+
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no issuer '{name}'", "name");
 
     public static Issuer Read(Row row)
@@ -34,6 +37,7 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
             ? new(name, definition, definition.Keys ?? fetched, json.Text("error"), row.Revision)
             {
                 Withdrawn = [.. withdrawn],
+                IsDisabled = Enabling.IsDisabled(json),
             }
             : throw new ExpectationException($"a stored issuer is valid, but {fault.Path} {fault.Detail}");
     }
@@ -75,6 +79,7 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
                 json.WriteEndArray();
             }
 
+            Enabling.WriteField(json, IsDisabled);
             if (Error is not null)
             {
                 json.WriteString("error", Error);

@@ -38,7 +38,7 @@ internal sealed record IssuerDefinition(
     public const int MaxLimitedSubjects = 1000;
 
     /// <summary>The members that only responses have. They are ignored, so that a response can be sent back.</summary>
-    private static readonly string[] _readOnlyMembers = ["name", "keyIds", "error", "revision"];
+    private static readonly string[] _readOnlyMembers = ["name", "keyIds", "error", "revision", Enabling.Field];
 
     public ImmutableArray<string> OtherAudiences { get; init; } = [];
 

@@ -60,6 +60,14 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
             return Plan.Reject(changed);
         }
 
+        // A new definition does not enable it, because denying a subject or changing a limit sends one too.
+        var isDisabled = old is { IsDisabled: true };
+        if (!isDisabled && Enabling.IsDisabled(definition.Json))
+        {
+            const string Detail = "only a restore disables an issuer: remove the field disabled, or delete the issuer";
+            return Plan.Reject(Problem.Malformed(Enabling.Field, Detail));
+        }
+
         // If the fetch has failed, the old keys stay valid, but only if they came from the same place.
         var known = old?.Definition.FetchesLike(definition) == true ? old : null;
 
@@ -71,6 +79,7 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
         _issuer = new Issuer(name, definition, known?.Keys ?? KeySet.Empty, Error: null, requiredRevision)
         {
             Withdrawn = known?.Withdrawn ?? [],
+            IsDisabled = isDisabled,
         }.After(_fetched!.Value.FailedIfEmpty());
         if (issuers.OfIss(definition.Iss) is { } other && other.Name != name)
         {

@@ -149,6 +149,12 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
             return Reject($"the JWT's issuer {Jwt.Quote(iss)} is not defined in this cluster") with { Rejected = jwt };
         }
 
+        if (issuer.IsDisabled)
+        {
+            var remedy = $"an administrator can run '{Enabling.CommandFor("issuer", issuer.Name)}'";
+            return Reject($"a restore has disabled the JWT's issuer: {remedy}") with { Rejected = jwt };
+        }
+
         // Each check returns its rejection, or null. The claims come first, because an unknown key may cause a fetch
         // and a retry. Only a valid signature may learn that its subject is denied.
         if (

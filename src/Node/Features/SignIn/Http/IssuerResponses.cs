@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 
 namespace RaftCluster.Node.Features.SignIn;
@@ -50,6 +51,7 @@ internal static class IssuerResponses
         }
 
         json.WriteEndArray();
+        Enabling.WriteField(json, issuer.IsDisabled);
         if (issuer.Error is not null)
         {
             json.WriteString("error", issuer.Error);

@@ -96,6 +96,7 @@ internal static class IssuerSpec
                 .. _specified,
                 Required("keyIds", ArrayOf(Text), "The kid of each usable key; empty for a key without one."),
                 Optional("error", Text, "Why the last fetch failed, or which keys are skipped."),
+                Optional("disabled", Bool, "Present if a restore has disabled the issuer. Its JWTs are rejected."),
                 Required("revision", Long, "The revision of its last change."),
             ])
             .Described("An identity provider whose JWTs the cluster accepts.")
