@@ -129,6 +129,10 @@ step('an installation has three voters, and requires a token', async context => 
     kubectl('exec', 'raftcluster-0', '--', 'env', '--unset=RAFT_TOKEN_FILE', 'raftctl', 'get', 'a'),
     /exit code 6/,
   )
+  await eventually(async () => assert.equal(
+    await kubectl('get', 'configmap', 'raftcluster', '--output=jsonpath={.data.RAFT_FIRST_START}'),
+    'never',
+  ))
   await raftctl(0, 'table create orders')
   await raftctl(0, 'table create carts --leaderless n=3')
   await underWrites(context, 3, () => Promise.resolve())

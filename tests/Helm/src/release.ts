@@ -6,6 +6,8 @@ import { run, scratch } from './programs.ts'
 
 export const chart = 'deploy/helm/raftcluster'
 
+export const componentOf = (object: Resource) => object.metadata.labels?.['app.kubernetes.io/component']
+
 /** Renders the chart without an API server, as GitOps tools do. */
 export async function template(values: object, ...args: string[]): Promise<Resource[]> {
   return parse(await run('helm', ['template', 'raftcluster', chart, ...args, '--values=-'], JSON.stringify(values)))
@@ -35,11 +37,16 @@ export class Release {
     return this.helm([...command, '--values=-'], JSON.stringify(values))
   }
 
-  /** Applies a rendering as GitOps tools do, and runs its Job's script on this machine, with the Job's rights. */
+  /** Applies a rendering as GitOps tools do, and runs its Job for the secrets. */
   async sync(values: object = {}): Promise<string> {
     const objects = await template(values, `--namespace=${this.namespace}`)
     for (const object of objects) await apply(this.namespace, object)
-    const job = find<Job>(objects, 'Job')
+    return this.runScript(objects, 'secrets')
+  }
+
+  /** Runs the script of one of these objects' Jobs on this machine, with the Job's rights. */
+  async runScript(objects: Resource[], component: string): Promise<string> {
+    const job = find<Job>(objects.filter(object => componentOf(object) === component), 'Job')
     const { serviceAccountName = '', containers } = await this.createPod(job.metadata.name, job.spec.template)
     const [{ args = [], env = [] }] = containers
     const path = `${pathOf(this.namespace, 'v1', 'ServiceAccount', serviceAccountName)}/token`
@@ -48,7 +55,7 @@ export class Release {
     writeFileSync(join(account, 'token'), status.token)
     copyFileSync(certificate, join(account, 'ca.crt'))
     return run('env', [
-      ...env.map(({ name, value = this.namespace }) => `${name}=${value}`),
+      ...env.map(({ name, value = this.namespace }) => `${name}=${value.replaceAll('$(NAMESPACE)', this.namespace)}`),
       `ACCOUNT=${account}`,
       'KUBERNETES_SERVICE_HOST=127.0.0.1',
       'KUBERNETES_SERVICE_PORT=6443',

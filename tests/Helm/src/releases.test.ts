@@ -40,6 +40,26 @@ test('secrets and the record of growth outlast an upgrade and an uninstall', asy
   assert.deepEqual(await secretsOf(release), secrets)
 })
 
+test('the mark of a cluster outlasts an upgrade, but not an uninstall', async () => {
+  const release = await Release.prepare('marked')
+  const firstStart = async () => (await release.get('ConfigMap', 'raftcluster')).data?.RAFT_FIRST_START
+  await release.deploy({ replicas: 1 })
+  assert.equal(await firstStart(), undefined)
+
+  await call(
+    'PATCH',
+    `${pathOf(release.namespace, 'apps/v1', 'StatefulSet', 'raftcluster')}/status?fieldManager=controller&force=true`,
+    { apiVersion: 'apps/v1', kind: 'StatefulSet', status: { replicas: 1, readyReplicas: 1 } },
+  )
+  await release.runScript(await release.rendered('manifest'), 'mark')
+  await release.deploy({ replicas: 1, options: { 'keep-history': '48h' } })
+  assert.equal(await firstStart(), 'never')
+
+  await release.helm(['uninstall', 'raftcluster'])
+  await release.deploy({ replicas: 1 })
+  assert.equal(await firstStart(), undefined)
+})
+
 test('a new name or a deleted certificate gets a certificate of the same CA', async () => {
   const release = await Release.prepare('renewed')
   await release.deploy()
@@ -127,6 +147,7 @@ test('changes that would break a running cluster are refused', async () => {
   const release = await Release.prepare('guarded')
   await release.deploy({ tls: { enabled: false } })
   await assert.rejects(release.deploy(), /tls.optional first/)
+  await assert.rejects(release.deploy({ tls: { enabled: false }, auth: { enabled: false } }), /without their tokens/)
   await assert.rejects(release.deploy({ replicas: 5, initialReplicas: 5 }), /initialReplicas is 3/)
   const archive = { url: 's3://vault', s3: { ambient: true } }
   await assert.rejects(release.deploy({ restore: { enabled: true }, archive }), /A restore makes a new cluster/)
@@ -188,24 +209,39 @@ test('the API server accepts the objects and pods of every optional value', asyn
   await release.createPod('issuers', hook.spec.template)
 })
 
-test('deploy/kubernetes applies over the manifests of 0.8.0, and Helm can adopt it', async () => {
+const read = (...path: string[]) => parse(readFileSync(join(root, ...path), 'utf8'))
+const adopt = ['--values=deploy/helm/kubernetes-values.yaml', '--take-ownership', '--force-conflicts']
+
+test('deploy/kubernetes gets its secrets in any namespace, and Helm can adopt it', async () => {
   const release = await Release.prepare('manifests')
-  const read = (...path: string[]) => parse(readFileSync(join(root, ...path), 'utf8'))
-  const old = read('tests/Helm/manifests-0.8.0.yaml')
-  const current = readdirSync(join(root, 'deploy/kubernetes'))
+  const objects = readdirSync(join(root, 'deploy/kubernetes'))
     .filter(file => file.endsWith('.yaml') && file !== 'kustomization.yaml')
     .flatMap(file => read('deploy/kubernetes', file))
-  for (const object of [...old, ...current]) await apply(release.namespace, object)
-  assert.ok(current.every(object => object.kind !== 'Secret'))
-  for (const { kind, metadata } of old) find(current, kind, metadata.name)
+  assert.ok(objects.every(object => object.kind !== 'Secret'))
+  for (const object of objects) await apply(release.namespace, object)
+  await release.runScript(objects, 'secrets')
+  const certificate = new X509Certificate(decode(await release.get('Secret', 'raftcluster-tls'), 'tls.crt'))
+  assert.ok(certificate.checkHost('raftcluster-2.raftcluster-nodes.manifests.svc'))
 
-  // Old and new pods run together, and a pod of 0.8.0 that restarts reads the new ConfigMap.
-  assert.deepEqual(find(current, 'ConfigMap').data, find(old, 'ConfigMap').data)
+  const [token, ca] = await secretsOf(release)
+  await release.deploy({ image: { repository: 'registry.example/raftcluster-node' } }, ...adopt)
+  assert.deepEqual((await secretsOf(release)).slice(0, 2), [token, ca])
+  assert.equal(await foundersOf(release), 3)
+})
+
+test('without TLS and tokens, the manifests apply over those of 0.8.0', async () => {
+  const release = await Release.prepare('unprotected')
+  const off = '--set=tls.enabled=false,auth.enabled=false'
+  const old = read('tests/Helm/manifests-0.8.0.yaml')
+  for (const object of old) await apply(release.namespace, object)
+  await assert.rejects(release.deploy({}, ...adopt), /tls.optional first/)
+
+  const current = await template({}, '--values=deploy/helm/kubernetes-values.yaml', off, '--namespace=unprotected')
+  for (const object of current) await apply(release.namespace, object)
+  for (const { kind, metadata } of old) find(current, kind, metadata.name)
+  // Old and new pods run together.
   for (const name of ['RAFT_HTTP', 'RAFT_PEER', 'RAFT_MEMBERS', 'RAFT_JOIN']) {
     assert.equal(variable(find(current, 'StatefulSet'), name), variable(find(old, 'StatefulSet'), name))
   }
-
-  await assert.rejects(release.deploy({}, '--take-ownership', '--force-conflicts'), /tls.optional first/)
-  await release.deploy({}, '--values=deploy/helm/kubernetes-values.yaml', '--take-ownership', '--force-conflicts')
-  assert.equal(await foundersOf(release), 3)
+  assert.equal(variable(find(current, 'StatefulSet'), 'RAFT_INSECURE'), 'true')
 })

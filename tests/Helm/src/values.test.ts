@@ -10,7 +10,7 @@ import { ServiceMonitor } from '@kubernetes-models/prometheus-operator/monitorin
 import { parse as parseYaml } from 'yaml'
 import { decode, find, variable, type Resource, type StatefulSet } from './objects.ts'
 import { root, run } from './programs.ts'
-import { chart, template } from './release.ts'
+import { chart, componentOf, template } from './release.ts'
 
 const read = (path: string) => readFileSync(join(root, path), 'utf8')
 const everything = await template({}, '--values=tests/Helm/everything.yaml')
@@ -75,7 +75,7 @@ test('each pod finds its priority in the file with its name', async () => {
 test('with existing secrets, two renderings are equal and have no secret', async () => {
   const objects = await template(ownSecrets)
   assert.deepEqual(await template(ownSecrets), objects)
-  assert.ok(objects.every(object => object.kind !== 'Secret' && object.kind !== 'Job'))
+  assert.ok(objects.every(object => object.kind !== 'Secret' && componentOf(object) !== 'secrets'))
 })
 
 test('without an API server, only initialReplicas nodes start a cluster', async () => {
@@ -87,6 +87,23 @@ test('without an API server, only initialReplicas nodes start a cluster', async 
   assert.equal(await founders({ replicas: 5 }), undefined)
   assert.equal(await founders({ replicas: 5, initialReplicas: 5 }), 5)
   assert.equal(await founders({ initialReplicas: 0 }), undefined)
+})
+
+test('pods that may start a cluster come with the Job that forbids a second one', async () => {
+  for (const values of [{}, { replicas: 1 }, { replicas: 5 }, { initialReplicas: 0 }]) {
+    const objects = await template({ ...ownSecrets, ...values })
+    const set = find<StatefulSet>(objects, 'StatefulSet')
+    assert.equal(objects.some(object => componentOf(object) === 'mark'), variable(set, 'RAFT_MEMBERS') !== undefined)
+    assert.equal(variable(set, 'RAFT_FIRST_START'), undefined, 'it would override the ConfigMap')
+  }
+})
+
+test('nodes are insecure only if the values turn a protection off', async () => {
+  const insecure = async (values: object) => variable(find(await template(values), 'StatefulSet'), 'RAFT_INSECURE')
+  assert.equal(await insecure({}), 'false')
+  for (const values of [{ auth: { enabled: false } }, { tls: { enabled: false } }, { tls: { optional: true } }]) {
+    assert.equal(await insecure(values), 'true')
+  }
 })
 
 test('without an API server, two renderings of the defaults are equal, and have no secret and no test', async () => {
@@ -172,6 +189,7 @@ const wrong: [object, RegExp][] = [
   [{ podLabels: { 'app.kubernetes.io/name': 'other' } }, /can't replace/],
   [{ tls: { certManager: { enabled: true } } }, /needs issuerRef.name/],
   [{ tls: { enabled: false, existingSecret: 'mine' } }, /need tls.enabled/],
+  [{ restore: { keepDeadlines: true } }, /keepDeadlines/],
   [{ archive: { enabled: true } }, /needs archive.url/],
   [{ archive: bucket }, /exactly one/],
   [{ archive: { ...bucket, s3: { ambient: true, endpoint: 'http://s3.example' } } }, /has no TLS/],

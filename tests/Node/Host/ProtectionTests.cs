@@ -50,8 +50,7 @@ public sealed class ProtectionTests : IDisposable
     [InlineData("http tokens", "http standing", ExitCode.Ok)]
     [InlineData("http tokens insecure", "http insecure", ExitCode.Usage)]
     [InlineData("http tokens standing", "http standing", ExitCode.Usage)]
-    [InlineData("http tokens standing insecure", "http standing", ExitCode.Usage)]
-    [InlineData("http tokens standing", "http standing insecure", ExitCode.Ok)]
+    [InlineData("http tokens standing", "http standing insecure", ExitCode.Usage)]
     [InlineData("https tls tokens standing", "tokens standing", ExitCode.Usage)]
     [InlineData("http standing", "http standing", ExitCode.Ok)]
     [InlineData("https tls tokens", "tls tokens", ExitCode.Ok)]
@@ -136,11 +135,15 @@ public sealed class ProtectionTests : IDisposable
     [InlineData("https tls tokens", false, "", ExitCode.Usage)]
     [InlineData("remote-https tls tokens", false, "tls", ExitCode.Usage)]
     [InlineData("remote-http insecure", true, "", ExitCode.Address)]
-    [InlineData("remote-http insecure", false, "", ExitCode.Address)]
+    [InlineData("remote-http insecure", false, "insecure", ExitCode.Address)]
+    [InlineData("http", true, "http", ExitCode.Ok)]
+    [InlineData("http tokens", false, "http", ExitCode.Usage)]
+    [InlineData("http tokens", false, "http tokens", ExitCode.Ok)]
+    [InlineData("http", false, "http insecure", ExitCode.Ok)]
     public async Task Directory_of_an_earlier_release_is_protected(string first, bool hasAudit, string next, int code)
     {
         Assert.Equal(ExitCode.Ok, await RunAsync(first));
-        ForgetLastStart();
+        ChangeLastStart(static _ => null);
         if (!hasAudit)
         {
             File.Delete(Path.Combine(Data, "audit.jsonl"));
@@ -153,13 +156,29 @@ public sealed class ProtectionTests : IDisposable
     }
 
     [Fact, Long]
-    public async Task Earlier_release_with_the_variable_drops_tokens_by_the_option()
+    public async Task Insecure_of_the_old_image_drops_tokens_only_after_a_start_without()
     {
-        Assert.Equal(ExitCode.Ok, await RunAsync("http tokens standing"));
-        ForgetLastStart();
+        Assert.Equal(ExitCode.Ok, await RunAsync("http tokens"));
+        ChangeLastStart(static last => last with { InsecureFrom = "Environment" });
         Assert.Equal(ExitCode.Usage, await RunAsync("http standing"));
 
-        Assert.Equal(ExitCode.Ok, await RunAsync("http standing insecure"));
+        Assert.Equal(ExitCode.Ok, await RunAsync("http tokens"));
+        Assert.Equal(ExitCode.Ok, await RunAsync("http standing"));
+    }
+
+    [Theory, Long]
+    [InlineData("http tokens")]
+    [InlineData("http insecure")]
+    public async Task Backup_that_records_no_options_needs_tokens_or_insecure(string options)
+    {
+        Needs.Unix("tar");
+        var sample = Path.Combine(Repository.Root, "tests/Compatibility/0.1.0/backups.tar.gz");
+        await Tool.RunAsync("tar", "-xzf", sample, "-C", _folder.Path, "full.raftbackup");
+
+        Assert.Contains("TOKEN-FILE", await RestoreFileAsync(_folder.Sub("full.raftbackup"), "127.0.0.1"));
+
+        Assert.Equal(ExitCode.Usage, await RunAsync("http"));
+        Assert.Equal(ExitCode.Ok, await RunAsync(options));
     }
 
     [Fact]
@@ -201,10 +220,10 @@ public sealed class ProtectionTests : IDisposable
     }
 
     [Theory, Long]
-    [InlineData("http", ExitCode.Ok)]
+    [InlineData("http", ExitCode.Usage)]
     [InlineData("remote-https tls clients", ExitCode.Usage)]
-    [InlineData("remote-http standing", ExitCode.Usage)]
-    public async Task Restored_copy_starts_without_its_tokens_only_on_loopback(string options, int code)
+    [InlineData("http insecure", ExitCode.Ok)]
+    public async Task Restored_copy_starts_without_its_tokens_only_with_insecure(string options, int code)
     {
         _ = await RestoreAsync("http tokens", "127.0.0.1");
 
@@ -229,10 +248,11 @@ public sealed class ProtectionTests : IDisposable
         return [.. words.Split('\n', StringSplitOptions.RemoveEmptyEntries).SkipWhile(word => word != "--node")];
     }
 
-    private void ForgetLastStart()
+    private void ChangeLastStart(Func<LastStart, LastStart?> change)
     {
         var file = Path.Combine(Data, "identity.json");
-        File.WriteAllBytes(file, (NodeIdentity.Read(File.ReadAllBytes(file))! with { LastStart = null }).ToJson());
+        var identity = NodeIdentity.Read(File.ReadAllBytes(file))!;
+        File.WriteAllBytes(file, (identity with { LastStart = change(identity.LastStart!) }).ToJson());
     }
 
     private async Task<string[]> RestoreAsync(string options, string host)
@@ -245,6 +265,11 @@ public sealed class ProtectionTests : IDisposable
         }
 
         Directory.Move(Data, _folder.Sub("old"));
+        return await RestoreFileAsync(backup, host);
+    }
+
+    private async Task<string[]> RestoreFileAsync(string backup, string host)
+    {
         using var output = new StringWriter();
         string[] addresses = ["--http", $"http://{host}:{_self.Url.Port}", "--peer", $"{host}:{_self.Peer.Port}"];
         string[] restore = ["restore", backup, "--node", "n1", "--data", Data, .. addresses];

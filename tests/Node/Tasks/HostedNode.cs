@@ -34,11 +34,16 @@ internal sealed class HostedNode : IAsyncDisposable
     }
 
     /// <summary>Runs a whole command line, whose node is expected at the address of <paramref name="self"/>.</summary>
-    public HostedNode(Member self, string[] arguments, HttpMessageHandler? handler = null)
+    public HostedNode(
+        Member self,
+        string[] arguments,
+        HttpMessageHandler? handler = null,
+        Dictionary<string, string>? environment = null
+    )
     {
         Self = self;
         _http = new HttpClient(handler ?? new SocketsHttpHandler()) { BaseAddress = self.Url };
-        _running = RunAsync(faults: null, [.. arguments, "--log-level", "none"]);
+        _running = RunAsync(faults: null, [.. arguments, "--log-level", "none"], environment);
     }
 
     public Member Self { get; }
@@ -93,9 +98,9 @@ internal sealed class HostedNode : IAsyncDisposable
         _folder.Dispose();
     }
 
-    private Task<int> RunAsync(TaskFaults? faults, string[] arguments)
+    private Task<int> RunAsync(TaskFaults? faults, string[] arguments, Dictionary<string, string>? environment = null)
     {
-        var read = OptionReader.Read(arguments, new Dictionary<string, string>());
+        var read = OptionReader.Read(arguments, environment ?? new Dictionary<string, string>());
         var options = Assert.IsType<OptionsResult.Valid>(read).Options;
         return Task.Run(() =>
             NodeProcess.RunAsync(options, _stop, _ => faults?.BeginNode(Self.Url.Authority), TimeProvider.System)

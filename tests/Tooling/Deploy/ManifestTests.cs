@@ -43,7 +43,7 @@ public sealed partial class ManifestTests
 
         var name = $"{pod}.{Text(Set["spec"], "serviceName")}.production.svc";
         Assert.Equal(
-            (pod, $"http://{name}:8001/", $"{name}:7001"),
+            (pod, $"https://{name}:8001/", $"{name}:7001"),
             (options.Node, options.Http.AbsoluteUri, options.Peer.ToString())
         );
         Assert.Equal(
@@ -69,6 +69,62 @@ public sealed partial class ManifestTests
     }
 
     [Fact]
+    public void Pods_require_tls_and_tokens_whose_secrets_a_job_creates()
+    {
+        var read = Assert.IsType<OptionsResult.Valid>(OptionReader.Read([], Environment("raftcluster-0")));
+        Assert.True(read.Options is { Insecure: false, Tls.IsOptional: false, AdminTokenFile: not null });
+
+        var created =
+            from job in _objects
+            where Text(job, "kind") == "Job"
+            from variable in (YamlSequenceNode)At(job, "spec.template.spec.containers")[0]["env"]
+            where Text(variable, "name") is "ADMIN_SECRET" or "TLS_SECRET"
+            select Text(variable, "value");
+        var mounted =
+            from volume in (YamlSequenceNode)At(Pod, "spec.volumes")
+            where Text(volume, "name") != "tmp"
+            select Text(volume["secret"], "secretName");
+        Assert.Equal(mounted.Order(StringComparer.Ordinal), created.Order(StringComparer.Ordinal));
+    }
+
+    [Fact]
+    public void Pod_takes_the_mark_from_the_config_map()
+    {
+        var variables = Environment("raftcluster-0", KeyValuePair.Create("RAFT_FIRST_START", "never"));
+
+        var options = Assert.IsType<OptionsResult.Valid>(OptionReader.Read([], variables)).Options;
+
+        Assert.Equal(FirstStart.Never, options.FirstStart);
+    }
+
+    [Fact]
+    public void Image_alone_starts_no_node_without_tls_and_tokens()
+    {
+        var variables = new Hashtable(ImageVariables()) { ["RAFT_NODE"] = "n1" };
+
+        var error = Assert.Single(Assert.IsType<OptionsResult.Invalid>(OptionReader.Read([], variables)).Errors);
+        Assert.EndsWith("or --insecure (RAFT_INSECURE=true)", error, StringComparison.Ordinal);
+
+        variables["RAFT_INSECURE"] = "true";
+        Assert.IsType<OptionsResult.Valid>(OptionReader.Read([], variables));
+    }
+
+    [Theory]
+    [InlineData("deploy/compose.yaml")]
+    [InlineData("deploy/containers/compose.yaml")]
+    public void Compose_keeps_each_mark_on_a_volume_apart_from_the_data(string file)
+    {
+        var compose = Documents(Path.Combine(Repository.Root, file)).Single();
+        Assert.Contains("mark", ((YamlMappingNode)compose["volumes"]).Children.Keys.Select(key => key.ToString()));
+        foreach (var name in (string[])["n1", "n2", "n3"])
+        {
+            var node = compose["services"][name];
+            Assert.StartsWith("/mark/", Text(node["environment"], "RAFTCLUSTER_MARK"), StringComparison.Ordinal);
+            Assert.Contains("mark:/mark", ((YamlSequenceNode)node["volumes"]).Select(volume => volume.ToString()));
+        }
+    }
+
+    [Fact]
     public void A_pod_that_scaling_adds_joins_by_the_service_for_clients()
     {
         var options = Assert.IsType<OptionsResult.Valid>(OptionReader.Read([], Environment("raftcluster-3"))).Options;
@@ -78,7 +134,7 @@ public sealed partial class ManifestTests
             found => Text(found, "kind") == "Service" && !Map(found["spec"]).ContainsKey("publishNotReadyAddresses")
         );
         Assert.Equal(
-            new Uri($"http://{Text(service["metadata"], "name")}.production.svc:8001"),
+            new Uri($"https://{Text(service["metadata"], "name")}.production.svc:8001"),
             Assert.Single(options.Join)
         );
         Assert.Equal("raftcluster-3.raftcluster-nodes.production.svc", options.Http.Host);
@@ -163,20 +219,10 @@ public sealed partial class ManifestTests
     public void The_compose_file_starts_three_nodes_that_know_each_other()
     {
         var services = Documents(Path.Combine(Repository.Root, "deploy/compose.yaml")).Single()["services"];
-        var image = Regex
-            .Match(
-                File.ReadAllText(Path.Combine(Repository.Root, "deploy/node.dockerfile")),
-                "^ENV (RAFT_.+)$",
-                RegexOptions.Multiline
-            )
-            .Groups[1]
-            .Value.Split(' ')
-            .Select(stated => stated.Split('='))
-            .ToDictionary(stated => stated[0], stated => stated[1]);
         foreach (var name in (string[])["n1", "n2", "n3"])
         {
             var environment = Map(services[name]["environment"]);
-            foreach (var (variable, value) in image)
+            foreach (var (variable, value) in ImageVariables())
             {
                 environment[variable] = value;
             }
@@ -200,10 +246,17 @@ public sealed partial class ManifestTests
         Assert.Contains("image: registry.example/raftcluster-node:", said, StringComparison.Ordinal);
     }
 
-    /// <summary>What a container of this pod finds.</summary>
-    private static Hashtable Environment(string pod)
+    private static Dictionary<string, string> ImageVariables() =>
+        File.ReadLines(Path.Combine(Repository.Root, "deploy/node.dockerfile"))
+            .Where(line => line.StartsWith("ENV ", StringComparison.Ordinal))
+            .SelectMany(line => line.Split(' ').Skip(1))
+            .Select(stated => stated.Split('='))
+            .ToDictionary(stated => stated[0], stated => stated[1]);
+
+    /// <summary>What a container of this pod finds, after something has added these keys to the ConfigMap.</summary>
+    private static Hashtable Environment(string pod, params KeyValuePair<string, string>[] added)
     {
-        var found = new Dictionary<string, string>();
+        var found = new Dictionary<string, string>(added);
         foreach (var (name, value) in Map(One("ConfigMap")["data"]))
         {
             found[name] = value;

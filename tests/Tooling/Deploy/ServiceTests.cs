@@ -38,6 +38,24 @@ public sealed partial class ServiceTests
     public void Unit_leaves_other_disks_writable_for_backups() => Assert.Equal("full", Value("ProtectSystem"));
 
     [Fact]
+    public void Unit_and_package_keep_one_mark_outside_the_data_volume()
+    {
+        var mark = Read([.. Environment().Matches(Unit).Select(match => match.Groups[1].Value), "RAFT_NODE=n1"]).Mark;
+
+        Assert.Equal(Path.GetFullPath("/var/lib/raftcluster-mark/cluster-exists"), mark);
+        Assert.Contains("raftcluster-mark", Value("StateDirectory").Split(' '));
+        Assert.All(
+            (string[])["postinst", "raftcluster-setup"],
+            script =>
+                Assert.Contains(
+                    "/var/lib/raftcluster-mark/cluster-exists",
+                    File.ReadAllText(Path.Combine(Repository.Root, "deploy/debian", script)),
+                    StringComparison.Ordinal
+                )
+        );
+    }
+
+    [Fact]
     public void Node_takes_the_settings_with_and_without_the_commented_ones()
     {
         var unit = Environment().Matches(Unit).Select(match => match.Groups[1].Value);
@@ -105,7 +123,7 @@ public sealed partial class ServiceTests
                     [],
                     new Hashtable(
                         lines
-                            .Where(line => line.StartsWith("RAFT_", StringComparison.Ordinal))
+                            .Where(line => line.StartsWith("RAFT", StringComparison.Ordinal))
                             .Select(line => line.Split('=', 2))
                             .ToDictionary(pair => pair[0], pair => pair[1])
                     )

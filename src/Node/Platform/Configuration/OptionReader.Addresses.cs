@@ -182,7 +182,9 @@ public sealed partial class OptionReader
     {
         if (!IPAddress.IsLoopback(address))
         {
-            AddError(name, $"{address} {NotLoopback(IsSpecified("tls-optional"))}");
+            // A container gets its address from the image, and its other options as variables.
+            var variable = SourceOf(name).StartsWith("RAFT_", StringComparison.Ordinal) ? " (RAFT_INSECURE=true)" : "";
+            AddError(name, $"{address} {NotLoopback(IsSpecified("tls-optional"))}{variable}");
         }
     }
 
