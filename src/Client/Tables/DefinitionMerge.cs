@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 
@@ -79,6 +80,30 @@ internal static class DefinitionMerge
         }
 
         return merged;
+    }
+
+    /// <summary>The columns that a table lacks, as a definition that accepts any values; null for none.</summary>
+    internal static byte[]? OfMissingColumns(JsonObject found, JsonObject requested)
+    {
+        if (ColumnsOf(found) is not { } existing || ColumnsOf(requested) is not { } wanted)
+        {
+            return null;
+        }
+
+        JsonNode[] missing =
+        [
+            .. wanted
+                .Keys.Except(existing.Keys)
+                .Select(static name => new JsonObject
+                {
+                    ["name"] = name,
+                    ["type"] = "any",
+                    ["nullable"] = true,
+                }),
+        ];
+        return missing.Length == 0
+            ? null
+            : Encoding.UTF8.GetBytes(new JsonObject { ["columns"] = new JsonArray(missing) }.ToJsonString());
     }
 
     /// <summary>Returns the settings in which a table differs from the program's definition.</summary>

@@ -13,7 +13,6 @@ public partial class TableCatalog
     /// <summary>
     /// Creates a table, or adds the columns and indexes that it lacks, and waits until those are built. It never drops,
     /// narrows or erases, so old and new instances may call it in any order. Only a change needs an administrator.
-    /// Afterwards, a replacement that drops or narrows columns needs <see cref="Precondition.AtRevision"/>.
     /// </summary>
     /// <param name="name">The table's name.</param>
     /// <param name="definition">Its columns, and the settings with which a new table starts.</param>

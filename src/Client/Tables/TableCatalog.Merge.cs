@@ -58,6 +58,11 @@ public partial class TableCatalog
                 return new DefineResult.Defined(revision ?? 0, Created: false) { Kept = differing };
             }
 
+            if (found is not null && DefinitionMerge.OfMissingColumns(found, requested) is { } missing)
+            {
+                await ThrowIfDroppedAsync(name, missing, revision, options.Patience, cancellation);
+            }
+
             // Write only if the definition is still the one that was read, or is still missing.
             var unchanged = revision is { } read ? Precondition.AtRevision(read) : Precondition.Absent;
             var json = Encoding.UTF8.GetBytes(merged.ToJsonString());
@@ -80,6 +85,33 @@ public partial class TableCatalog
             if (tries == MaxTries)
             {
                 return result;
+            }
+        }
+    }
+
+    /// <summary>
+    /// Keeps an older build from undoing the drop of a column, as a whole definition would. Only the node knows the
+    /// dropped columns, and an ensure rejects them.
+    /// </summary>
+    private async Task ThrowIfDroppedAsync(
+        string name,
+        byte[] columns,
+        long? readAt,
+        TimeSpan? timeout,
+        CancellationToken cancellation
+    )
+    {
+        try
+        {
+            var dryRun = new EnsureOptions { DryRun = true, Patience = timeout };
+            _ = await EnsureSchemaAsync(name, columns, dryRun, cancellation);
+        }
+        catch (RaftClusterException conflict) when (conflict.Code == "table-conflict")
+        {
+            // Another client may have added one of them meanwhile. The write then fails its precondition.
+            if ((await ReadDefinitionAsync(name, timeout, cancellation)).Revision == readAt)
+            {
+                throw;
             }
         }
     }

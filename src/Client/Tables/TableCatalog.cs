@@ -48,7 +48,7 @@ public partial class TableCatalog
     /// </param>
     /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">
-    /// <c>table-conflict</c>: existing rows would not fit the definition. The message names the column.
+    /// <c>table-conflict</c>: existing rows would not fit, or a column was dropped. The message names the column.
     /// </exception>
     /// <example>
     /// <code>
@@ -73,8 +73,8 @@ public partial class TableCatalog
     {
         ArgumentNullException.ThrowIfNull(definition);
 
-        // Only a definition that was read from the cluster has a revision. Its caller has seen all columns, so one that
-        // it leaves out is meant to be dropped.
+        // Only a definition that was read from the cluster has a revision. Its caller has seen all settings, so one
+        // that it leaves out is meant to go.
         return definition.Revision is null
             ? DefineAsync(name, Json(definition), options, cancellation)
             : ReplaceAsync(name, definition, options, cancellation);
@@ -132,8 +132,8 @@ public partial class TableCatalog
     }
 
     /// <summary>
-    /// Creates a table, or replaces its definition exactly. Columns that the definition lacks are dropped with their
-    /// values. The change is rejected unless existing rows remain readable.
+    /// Creates a table, or replaces its definition exactly. It drops the columns that the definition lacks, or narrows
+    /// columns, only with <see cref="Precondition.AtRevision"/>, and only if existing rows remain readable.
     /// </summary>
     /// <remarks>
     /// A definition without <see cref="TableDefinition.Sites"/> keeps a table shared. An empty list ends the sharing.

@@ -62,9 +62,7 @@ public sealed record TableDefinition : IJsonOnDeserialized
     /// </summary>
     public IReadOnlyDictionary<string, string>? Home { get; init; }
 
-    /// <summary>
-    /// True if a replacement that drops or narrows columns must name its revision. Not sent to the node.
-    /// </summary>
+    /// <summary>True if an administrator has ensured the table in this cluster. Not sent to the node.</summary>
     public bool? Ensured { get; init; }
 
     /// <summary>The number of rows; null if not reported. Not sent to the node.</summary>

@@ -14,11 +14,4 @@ internal static partial class OperatorWarnings
             + "delivers the events that its subscriptions had not finished, except to those with \"origin\":\"any\""
     )]
     public static partial void SiteRemoved(ILogger logger, string site);
-
-    [LoggerMessage(37, LogLevel.Warning, "the table {Table} may have been defined: {Warning}")]
-    public static partial void MaybeDefined(ILogger logger, string table, string warning);
-
-    /// <summary>Precedes the proposal, because a leader that crashes can't warn afterwards.</summary>
-    [LoggerMessage(38, LogLevel.Information, "proposing a sum in {Table}: rows are checked up to revision {Revision}")]
-    public static partial void ProposingSum(ILogger logger, string table, long revision);
 }

@@ -8,8 +8,9 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class DroppedColumns
 {
+    /// <returns>Whether the person was asked, and has agreed.</returns>
     /// <exception cref="DeclinedException">The person did not agree.</exception>
-    internal static async Task ReviewAsync(
+    internal static async Task<bool> ReviewAsync(
         CommandContext context,
         TableDefinition? found,
         IEnumerable<string?> kept,
@@ -19,7 +20,7 @@ internal static class DroppedColumns
         var dropped = string.Join(", ", (found?.Columns ?? []).Select(static column => column.Name).Except(kept));
         if (dropped.Length == 0)
         {
-            return;
+            return false;
         }
 
         await context.Terminal.Error.WriteLineAsync(
@@ -30,5 +31,7 @@ internal static class DroppedColumns
         {
             await Confirmation.AskAsync(context, "Drop them?");
         }
+
+        return asks;
     }
 }

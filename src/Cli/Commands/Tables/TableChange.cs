@@ -16,9 +16,9 @@ internal static class TableChange
     /// The write options. Their precondition is checked against the definition that was read, and each attempt gets a
     /// new idempotency key.
     /// </param>
-    /// <param name="review">Sees each definition that is about to be changed, and may throw.</param>
-    /// <param name="replacesColumns">
-    /// Whether the columns come from the caller, who has not seen the current ones.
+    /// <param name="mayNarrow">
+    /// Sees each definition that is about to be changed, and says whether its columns may be dropped or narrowed. It
+    /// may throw. Null for a change that leaves the columns alone.
     /// </param>
     /// <param name="cancellation">Cancels the call.</param>
     internal static async Task<DefineResult> ApplyAsync(
@@ -26,8 +26,7 @@ internal static class TableChange
         string table,
         Func<TableDefinition, TableDefinition> change,
         WriteOptions options,
-        Func<TableDefinition?, Task>? review,
-        bool replacesColumns,
+        Func<TableDefinition?, Task<bool>>? mayNarrow,
         CancellationToken cancellation
     )
     {
@@ -46,15 +45,15 @@ internal static class TableChange
                 return new DefineResult.Refused(revision);
             }
 
-            await (review?.Invoke(found) ?? Task.CompletedTask);
+            var isAgreed = mayNarrow is null || await mayNarrow(found);
             var unchanged = options with
             {
                 When = revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,
                 Idempotency = Idempotency.Automatic,
             };
 
-            // A revision that the caller has not named must not lift the protection of an ensured table.
-            var isBlind = replacesColumns && found is { Ensured: true } && options.When != unchanged.When;
+            // A revision lets the definition drop and narrow columns, so the caller must have named it or agreed.
+            var isBlind = !isAgreed && revision is not null && options.When != unchanged.When;
             var result = await client.Tables.ReplaceAsync(
                 table,
                 change(found ?? new TableDefinition()),

@@ -74,13 +74,13 @@ internal sealed partial class TableCreateCommand
     private readonly Option<bool> _change = new("--or-change")
     {
         Description =
-            "Changes an existing table. With --column, it drops the columns that are not named. "
-            + "Nothing changes if existing rows do not fit.",
+            "Changes an existing table. With --column, it drops the columns that are not named, "
+            + "which needs a confirmation or --yes. Nothing changes if existing rows do not fit.",
     };
 
     private readonly Option<bool> _yes = new("--yes")
     {
-        Description = "Drops columns without asking for confirmation.",
+        Description = "Drops or narrows columns without asking for confirmation. A script needs it for that.",
     };
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
@@ -151,33 +151,7 @@ internal sealed partial class TableCreateCommand
 
         if (context.Parsed.GetValue(_definition) is { } argument)
         {
-            var json = await ReadDefinitionAsync(context, argument);
-            if (
-                Asks(context)
-                && options.When != Precondition.Absent
-                && JsonNode.Parse(json)!["columns"] is JsonArray columns
-            )
-            {
-                await DroppedColumns.ReviewAsync(
-                    context,
-                    await client.Tables.GetAsync(table, cancellation: context.Cancellation),
-                    columns.OfType<JsonObject>().Select(static column => column["name"]?.ToString()),
-                    asks: true
-                );
-            }
-
-            // A node keeps a table shared if a definition omits its sites and changes anything else. But a user who has
-            // edited the output of 'table get' and passes its revision has removed them on purpose. So send an empty
-            // list, which stops the sharing.
-            if (await RemovesSitesAsync(client, table, json, options.When, context.Cancellation))
-            {
-                var unshared = JsonNode.Parse(json)!.AsObject();
-                unshared["sites"] = new JsonArray();
-                json = Encoding.UTF8.GetBytes(unshared.ToJsonString());
-            }
-
-            var replaced = await client.Tables.ReplaceAsync(table, WithoutReport(json), options, context.Cancellation);
-            return await TableReport.PrintAsync(context, table, replaced);
+            return await ReplaceAsync(context, client, table, await ReadDefinitionAsync(context, argument), options);
         }
 
         // IsForNew means --if-none-match.
@@ -189,6 +163,57 @@ internal sealed partial class TableCreateCommand
         }
 
         return await ChangeAsync(context, client, table, options);
+    }
+
+    /// <summary>Sends the JSON of <c>--definition</c>.</summary>
+    private async Task<int> ReplaceAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string table,
+        byte[] json,
+        WriteOptions options
+    )
+    {
+        var stated = options.When;
+        if (
+            (Asks(context) || context.Parsed.GetValue(_yes))
+            && stated != Precondition.Absent
+            && JsonNode.Parse(json)!["columns"] is JsonArray columns
+        )
+        {
+            var current = new ReadOptions { Consistency = Consistency.Linearizable };
+            var found = await client.Tables.GetAsync(table, current, context.Cancellation);
+            var kept = columns.OfType<JsonObject>().Select(static column => column["name"]?.ToString());
+            if (
+                await MayNarrowAsync(context, found, kept)
+                && (stated == Precondition.None || stated == Precondition.Exists)
+                && found?.Revision is { } revision
+            )
+            {
+                // The request now depends on the current definition, so no single idempotency key identifies it.
+                context.IdempotencyKey = null;
+                options = options with
+                {
+                    When = Precondition.AtRevision(revision),
+                    Idempotency = Idempotency.Automatic,
+                };
+            }
+        }
+
+        // A node keeps a table shared if a definition omits its sites and changes anything else. But a user who has
+        // edited the output of 'table get' and passes its revision has removed them on purpose. So send an empty list,
+        // which stops the sharing.
+        if (await RemovesSitesAsync(client, table, json, stated, context.Cancellation))
+        {
+            var unshared = JsonNode.Parse(json)!.AsObject();
+            unshared["sites"] = new JsonArray();
+            json = Encoding.UTF8.GetBytes(unshared.ToJsonString());
+        }
+
+        var replaced = await client.Tables.ReplaceAsync(table, WithoutReport(json), options, context.Cancellation);
+        return stated == Precondition.Absent
+            ? await TableReport.PrintAsync(context, table, replaced)
+            : await TableReport.PrintAsync(context, table, replaced, rejectionReason: "its definition has changed");
     }
 
     /// <summary>
@@ -245,21 +270,10 @@ internal sealed partial class TableCreateCommand
             return ApplyOptions(context.Parsed, found);
         }
 
-        Task ReviewAsync(TableDefinition? found) =>
-            context.Parsed.GetValue(_columns) is { Length: > 0 } kept
-                ? DroppedColumns.ReviewAsync(context, found, kept.Select(static column => column.Name), Asks(context))
-                : Task.CompletedTask;
-
-        var replacesColumns = context.Parsed.GetValue(_columns) is { Length: > 0 };
-        var changed = await TableChange.ApplyAsync(
-            client,
-            table,
-            Change,
-            options,
-            ReviewAsync,
-            replacesColumns,
-            context.Cancellation
-        );
+        Func<TableDefinition?, Task<bool>>? mayNarrow = context.Parsed.GetValue(_columns) is { Length: > 0 } kept
+            ? found => MayNarrowAsync(context, found, kept.Select(static column => column.Name))
+            : null;
+        var changed = await TableChange.ApplyAsync(client, table, Change, options, mayNarrow, context.Cancellation);
         if (changed is DefineResult.Defined && unchangedQuorums.Length > 0)
         {
             await context.Terminal.Error.WriteLineAsync(
@@ -270,6 +284,13 @@ internal sealed partial class TableCreateCommand
 
         return await TableReport.PrintAsync(context, table, changed, rejectionReason: "its definition has changed");
     }
+
+    /// <summary>Names the columns that would go. Returns whether the user has agreed, if only by --yes.</summary>
+    private async Task<bool> MayNarrowAsync(
+        CommandContext context,
+        TableDefinition? found,
+        IEnumerable<string?> kept
+    ) => await DroppedColumns.ReviewAsync(context, found, kept, Asks(context)) || context.Parsed.GetValue(_yes);
 
     private bool Asks(CommandContext context) => Confirmation.CanAsk(context) && !context.Parsed.GetValue(_yes);
 

@@ -24,7 +24,7 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
         }
 
         var key = ProtectedDrops.KeyOfIndex(define.Table, define.Name);
-        _recordsDrop = IsProtectedDrop(request.Node, rows);
+        _recordsDrop = IsProtectedDrop(rows);
         Operation[] record =
             _recordsDrop ? [ProtectedDrops.Record(key)]
             : !define.Columns.IsEmpty && ProtectedDrops.IsRecorded(rows, key) ? [ProtectedDrops.Forget(key)]
@@ -37,9 +37,8 @@ internal sealed class IndexWrite(Operation.DefineIndex define) : Write
     }
 
     // An index whose build has failed was never in use, and dropping it is a way to try again.
-    private bool IsProtectedDrop(NodeServices node, IRowReader rows) =>
+    private bool IsProtectedDrop(IRowReader rows) =>
         define.Columns.IsEmpty
-        && node.Options.ProtectColumns
         && TableIndex
             .Of(rows, define.Table, rows.Position.Revision)
             .Any(index => index.Name == define.Name && index.State != IndexState.Failed);

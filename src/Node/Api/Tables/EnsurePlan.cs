@@ -21,7 +21,7 @@ internal sealed class EnsurePlan
         _existing = node.Definitions.Find(rows, wanted.Name, Revision);
         Union = wanted.UnionWith(_existing, mayChange);
         Rejection = TablePut.TableConflict(Union.Conflict) ?? CompareIndexes(rows, mayChange);
-        Rejection ??= node.Options.ProtectColumns ? RejectDropped(rows) : null;
+        Rejection ??= _existing is null ? null : RejectDropped(rows);
     }
 
     public long Revision { get; }
@@ -64,8 +64,8 @@ internal sealed class EnsurePlan
             is { } dropped
             ? Conflict(
                 dropped.Define.Name,
-                "was dropped, and --protect-columns keeps ensure from bringing it back: remove it from the request, "
-                    + "give it another name, or create it with 'raftctl index create' once the table exists"
+                "was dropped, and ensure does not bring it back: remove it from the request, give it another name, "
+                    + "or create it with 'raftctl index create'"
             )
             : null;
 

@@ -43,9 +43,6 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     // The first column in which a row needs a patch.
     private ColumnCheck? _patched;
 
-    // Whether writes can come between the check of a new sum and its definition.
-    private bool _allowsLateRows;
-
     /// <summary>
     /// The rejection that makes the caller run a new check, because there is none for the current definition.
     /// </summary>
@@ -107,22 +104,6 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             return null;
         }
 
-        // Holding the writes would give the definition another version, which callers who share a table don't expect.
-        // So only --protect-columns keeps a concurrent write from slipping past a check of sums. Otherwise
-        // WarnOfLateRows or WarnIfUnknown reports it.
-        var onlyLimitsSums = checks.All(static check => check.OnlyPatches || check is ColumnCheck.SumLimit);
-        if (_patched is null && onlyLimitsSums && !request.Node.Options.ProtectColumns)
-        {
-            var failure = await PassAsync(patches: false, deadline);
-            _allowsLateRows = failure is null && !isDryRun;
-            if (_allowsLateRows)
-            {
-                OperatorWarnings.ProposingSum(request.Node.Log, table.Name, _checkedRevision);
-            }
-
-            return failure;
-        }
-
         // A shared table can't be patched, because that would undo the other sites' concurrent writes.
         if (isShared)
         {
@@ -142,47 +123,6 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
             ?? await PassAsync(patches: true, deadline)
             ?? await HoldWritesAsync(deadline)
             ?? await PassAsync(patches: true, deadline);
-    }
-
-    /// <summary>Finds the numbers that no sum can have, among the rows that were written after the last pass.</summary>
-    /// <param name="revision">The revision of the new definition.</param>
-    public List<string> WarnOfLateRows(long revision)
-    {
-        var sums = checks.Where(static check => check is ColumnCheck.SumLimit).ToList();
-        if (sums.Count == 0 || revision <= _checkedRevision + 1)
-        {
-            return [];
-        }
-
-        using var rows = request.ReadRows();
-        var at = Math.Max(revision - 1, rows.OldestRevision);
-        return
-        [
-            .. ChangedRows(rows, at)
-                .OfType<Row>()
-                .Where(row => sums.Exists(check => !check.Fits(row.Value, out _)))
-                .Select(static row => Encoding.UTF8.GetString(row.Key.Span))
-                .Distinct()
-                .Select(key =>
-                    $"the row '{key}' has just got a number with more than 1,000 digits, which a sum counts as 0: "
-                    + $"read it at revision {at}, and write a number that fits"
-                ),
-        ];
-    }
-
-    /// <summary>Reports the unchecked rows if the definition may still be committed after the response.</summary>
-    public Decision WarnIfUnknown(Decision decision)
-    {
-        if (!_allowsLateRows || decision.Proposal is not Proposal.Unknown unknown)
-        {
-            return decision;
-        }
-
-        var warning =
-            $"rows written after revision {_checkedRevision} were not checked for numbers with more than 1,000 digits, "
-            + "which a sum counts as 0: if the definition has changed, read them at the revision before that change";
-        OperatorWarnings.MaybeDefined(request.Node.Log, table.Name, warning);
-        return decision with { Proposal = new Proposal.Unknown($"{unknown.Why}; {warning}") };
     }
 
     /// <summary>Releases the table's writes, and lets the next check run.</summary>
@@ -225,7 +165,7 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
         try
         {
             using var rows = request.ReadRows();
-            foreach (var row in ChangedRows(rows, rows.Position.Revision))
+            foreach (var row in ChangedRows(rows))
             {
                 if (pace.ShouldYield)
                 {
@@ -290,8 +230,9 @@ internal sealed class RowCheck(RequestContext request, Table table, IReadOnlyLis
     /// The rows that were written after <c>_checkedRevision</c>; all rows if the change log does not reach back that
     /// far. It yields null for a delete or for another table's change, so that the caller can pause among those too.
     /// </summary>
-    private IEnumerable<Row?> ChangedRows(IRowReader rows, long at)
+    private IEnumerable<Row?> ChangedRows(IRowReader rows)
     {
+        var at = rows.Position.Revision;
         return _checkedRevision <= rows.OldestRevision ? rows.Range(table.Name, KeyRange.All, at) : FromChangeLog();
 
         IEnumerable<Row?> FromChangeLog()

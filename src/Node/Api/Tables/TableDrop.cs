@@ -1,5 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -7,6 +8,9 @@ namespace RaftCluster.Node.Api;
 /// <summary>Removes a table and all of its rows, in one revision.</summary>
 internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(table, KeyRange.All)
 {
+    // Removes the names of the table's dropped columns and indexes.
+    private Operation[] _forgetDrops = [];
+
     /// <summary>
     /// Deletes the table's definition if the precondition holds. The base class adds the removal of the rows. Otherwise
     /// it reads the definition's revision, for the error message.
@@ -19,7 +23,7 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
             return new Transaction(
                 Requires: [],
                 If: Condition.From(SystemTables.Tables, key, when) is { } condition ? [condition] : [],
-                Then: [new Operation.Delete(SystemTables.Tables, key)],
+                Then: [new Operation.Delete(SystemTables.Tables, key), .. _forgetDrops],
                 Else: [new Operation.Range(SystemTables.Tables, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]
             );
         }
@@ -42,6 +46,16 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
         return WritePath.RunAsync(request, new TableDrop(table, when), body: default);
     }
 
+    public override ValueTask<Decision> DecideAsync(RequestContext request, IdempotencyOptions? key, Deadline deadline)
+    {
+        using (var rows = request.Node.Store.Read())
+        {
+            _forgetDrops = ProtectedDrops.ForgetAll(rows, TableName);
+        }
+
+        return base.DecideAsync(request, key, deadline);
+    }
+
     /// <summary>
     /// Turns the outcome into the response: the table was dropped, did not exist, or failed the precondition.
     /// </summary>
@@ -51,7 +65,7 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
             Outcome.Transacted
             {
                 Succeeded: true,
-                Results: [OperationResult.Deleted { Existed: true }, OperationResult.RangeDeleted rows]
+                Results: [OperationResult.Deleted { Existed: true }, .., OperationResult.RangeDeleted rows]
             } done => AfterReplicasKnow(request, new Result.Dropped(done.Revision, rows.Count)),
             Outcome.Transacted { Succeeded: true } absent => new Result.Rejected(
                 TableChecks.Absent(TableName) with

@@ -122,12 +122,6 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
                 var failure = _check is null ? null : await _check.RunAsync(deadline);
                 Erased.UnionWith(_check?.Erased ?? []);
                 decision = failure ?? await base.DecideAsync(request, key, deadline);
-                decision = _check?.WarnIfUnknown(decision) ?? decision;
-                if (decision.Proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } done })
-                {
-                    var late = _check?.WarnOfLateRows(done.Revision) ?? [];
-                    _notes = _notes with { Warnings = _notes.Warnings.AddRange(late) };
-                }
             }
             finally
             {
@@ -220,8 +214,7 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             return Plan.Reject(RowCheck.Outdated);
         }
 
-        var records = request.Node.Options.ProtectColumns;
-        further = [.. further, .. ProtectedDrops.TrackColumns(rows, table, existing?.Definition, definition, records)];
+        further = [.. further, .. ProtectedDrops.TrackColumns(rows, table, existing?.Definition, definition)];
         if (further.Length + 2 > Transaction.MaximumOperations)
         {
             return Plan.Reject(TableConflict(new("columns", "changes too many columns at once: use two requests")));
@@ -253,14 +246,14 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
     )
     {
         (definition, checks, layout) = (specified.Definition, [], []);
-        var (before, protects) = (existing?.Definition, request.Node.Options.ProtectColumns);
-        return TableConflict(Ensures && protects ? ProtectedDrops.CheckEnsure(rows, table, before, definition) : null)
+        var before = existing?.Definition;
+        return TableConflict(Ensures ? ProtectedDrops.CheckEnsure(rows, table, before, definition) : null)
             ?? TableConflict(existing is null ? null : MergeWithExisting(request, existing, ref definition, ref checks))
             ?? DecidePlacement(request, existing, ref definition, out layout)
             ?? TableConflict(request.Node.Sites.DecideSharing(rows, existing, specified, isForced, ref definition))
             ?? TableConflict(
                 PreconditionHolds(request, existing)
-                    ? MergeDefinition.CheckColumns(before, definition, rows.SizeOf(table), protects, checks)
+                    ? MergeDefinition.CheckColumns(before, definition, rows.SizeOf(table), checks)
                     : null
             );
     }
@@ -290,7 +283,6 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
             existing,
             emptyColumn: NamedColumn is { } name && FormerColumn.StartsEmpty(before, name, Erases) ? name : null,
             isDeliberate: NamedColumn is not null || namesRevision,
-            request.Node.Options.ProtectColumns,
             ref definition,
             out checks
         );

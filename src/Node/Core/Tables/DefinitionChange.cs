@@ -127,13 +127,11 @@ internal static class DefinitionChange
     /// <summary>Validates a client's change, which must also respect protected columns and dropped values.</summary>
     /// <param name="emptyColumn">A new column that must not show the values of a dropped one; null for none.</param>
     /// <param name="isDeliberate">Whether the request names a column or a revision, and so may drop and narrow.</param>
-    /// <param name="protects">Whether <c>--protect-columns</c> is set.</param>
     /// <param name="after">The requested definition, and afterwards the one to store.</param>
     public static ValidationError? DecideRequest(
         Table existing,
         string? emptyColumn,
         bool isDeliberate,
-        bool protects,
         ref TableDefinition after,
         out List<ColumnCheck> checks
     )
@@ -142,11 +140,10 @@ internal static class DefinitionChange
         var before = existing.Definition;
         before = before with { ChangedDefaults = before.ChangedDefaults.RemoveAll(old => old.Name == emptyColumn) };
         checks = [];
-        var mayNarrow = isDeliberate || !(before.IsEnsured || protects);
         var error =
-            (protects ? ProtectedDrops.CheckFormats(before, after, emptyColumn) : null)
+            ProtectedDrops.CheckFormats(before, after, emptyColumn)
             ?? Decide(before, after, out after, out checks)
-            ?? (mayNarrow ? null : CheckEnsured(before, after));
+            ?? (isDeliberate ? null : CheckLosses(before, after));
         if (error is not null)
         {
             return error;
@@ -210,19 +207,18 @@ internal static class DefinitionChange
         where !checks.Exists(check => check.After.Name == column.Name)
         select new ColumnCheck.Conversion(old, column, Error: null);
 
-    /// <summary>Rejects a change that takes something from the programs which have ensured the table.</summary>
-    private static ValidationError? CheckEnsured(TableDefinition before, TableDefinition after) =>
+    /// <summary>Rejects a change that takes something from newer programs, as an older one's would.</summary>
+    private static ValidationError? CheckLosses(TableDefinition before, TableDefinition after) =>
         string.Join(", ", HiddenColumns.Missing(before, after).Concat(Narrowed(before, after))) is [_, ..] lost
             ? new ValidationError(
                 "columns",
-                $"would drop or narrow {lost}, and "
-                    + (before.IsEnsured ? "the table is managed with ensure" : "--protect-columns is set")
-                    + ": use ensure, change single columns, or name the definition's revision in If-Match"
+                $"would drop or narrow {lost}: use ensure, or change single columns. If that is meant, pass the "
+                    + "definition's revision in If-Match, as 'raftctl table create --or-change --yes' does"
             )
             : null;
 
     /// <summary>The columns that may reject a row which the earlier definition accepts.</summary>
-    public static IEnumerable<string> Narrowed(TableDefinition before, TableDefinition after) =>
+    private static IEnumerable<string> Narrowed(TableDefinition before, TableDefinition after) =>
         from column in before.IsFree || after.IsFree ? [] : after.Columns
         let old = before.Find(column.Name)
         where

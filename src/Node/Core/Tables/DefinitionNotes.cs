@@ -38,14 +38,6 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
             );
         }
 
-        if (before is not null && string.Join(", ", DefinitionChange.Narrowed(before, after)) is [_, ..] narrowed)
-        {
-            warnings.Add(
-                $"the definition narrows {narrowed}, so writes that fitted the last one may now be rejected. If an "
-                    + "older program has sent it, send the newer definition again"
-            );
-        }
-
         if (request.Definition.Leaderless is not { } requested || after.Leaderless is not { } stored)
         {
             return new DefinitionNotes(retained.ToImmutable(), warnings.ToImmutable());

@@ -6,9 +6,8 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
-/// Creates the warnings for a definition that drops a column, or adds a dropped one again. Dropping only hides a
-/// column: the rows keep its values, and show them when it is added again. That is intended, because an older version
-/// of a service drops the newer columns each time it defines its table.
+/// Creates the warnings for a definition that adds a dropped column again. Dropping only hides a column: the rows keep
+/// its values, and a whole definition that has it shows them, which undoes the drop.
 /// </summary>
 internal static class HiddenColumns
 {
@@ -28,18 +27,6 @@ internal static class HiddenColumns
         if (before is null || before.IsFree || after.IsFree)
         {
             yield break;
-        }
-
-        var dropped = Missing(before, after);
-        // The rows of a table without a leader are not in this store, so assume that it has some.
-        if (dropped.Count > 0 && (before.Leaderless is not null || rows.SizeOf(table).Rows > 0))
-        {
-            yield return $"the rows keep their values of {string.Join(", ", dropped)}, and show them if the earlier "
-                + "definition is sent again. To start from a default, give that column a new name";
-        }
-        else if (dropped.Count > 0)
-        {
-            yield return $"the table no longer has {string.Join(", ", dropped)}, and rejects rows with such a column";
         }
 
         foreach (
@@ -98,15 +85,9 @@ internal static class HiddenColumns
         }
 
         // A table with recorded changes keeps such a number.
-        if (column.Merge == ColumnRule.Sum && isShared && after.Sharing.Changes is null)
-        {
-            return $"if {name} existed before and was not a sum, an old value with more than 1,000 digits is lost when "
-                + $"its row is next written. To keep the remaining ones, {Restore} with its former rule and a default";
-        }
-
-        return column.Type.Format is not null && (isShared || table.Leaderless is not null)
-            ? $"old values of {name} that have not been replicated yet may stay hidden. To show them, "
-                + $"{Restore} with its former type, and nullable or with a default"
+        return column.Merge == ColumnRule.Sum && isShared && after.Sharing.Changes is null
+            ? $"if {name} existed before and was not a sum, an old value with more than 1,000 digits is lost when "
+                + $"its row is next written. To keep the remaining ones, {Restore} with its former rule and a default"
             : null;
     }
 

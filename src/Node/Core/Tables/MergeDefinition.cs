@@ -67,12 +67,10 @@ internal static class MergeDefinition
     /// the existing rows must pass.
     /// </summary>
     /// <param name="before">The current definition; null for a new table.</param>
-    /// <param name="protects">Whether the node runs with --protect-columns.</param>
     public static ValidationError? CheckColumns(
         TableDefinition? before,
         TableDefinition after,
         TableSize size,
-        bool protects,
         List<ColumnCheck> checks
     )
     {
@@ -91,11 +89,11 @@ internal static class MergeDefinition
             }
 
             // A shared table's rows have numbers in a new sum only from a dropped column, of which there may be no
-            // record. A long scan could time out, so a large table by default gets only the warning of HiddenColumns. A
+            // record. A long scan could time out, so a large table is checked only if it has such a record. A
             // leaderless table needs no check, because it rejects the write that would convert such a number.
             var isSmall = size.Rows <= _quickScan.Rows && size.Bytes <= _quickScan.Bytes;
             var hadNumbers = before?.FindFormer(column.Name)?.Values.HasFlag(ValueKinds.Numbers) == true;
-            if (before is { Leaderless: null } && (before.Sites.IsEmpty || isSmall || (protects && hadNumbers)))
+            if (before is { Leaderless: null } && (before.Sites.IsEmpty || isSmall || hadNumbers))
             {
                 checks.Add(new ColumnCheck.SumLimit(column, error));
             }

@@ -5,9 +5,8 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
-/// The rules of <c>--protect-columns</c> for dropped columns and indexes: none comes back by accident, or with a
-/// format that hides its values. The records in <see cref="SystemTables.Dropped"/> outlive their table, because an undo
-/// may create it again.
+/// The rules for dropped columns and indexes: no ensure brings one back, and no format hides a column's values. Their
+/// names are in <see cref="SystemTables.Dropped"/> for as long as their table exists.
 /// </summary>
 internal static class ProtectedDrops
 {
@@ -21,19 +20,31 @@ internal static class ProtectedDrops
 
     public static Operation Forget(byte[] key) => new Operation.Delete(SystemTables.Dropped, key);
 
-    /// <summary>Forgets the drops of the columns that a new definition adds, and may record those it loses.</summary>
+    /// <summary>Forgets all drops of a table; empty if it has none.</summary>
+    public static Operation[] ForgetAll(IRowReader rows, string table)
+    {
+        var keys = KeyRange.Prefix(Encoding.UTF8.GetBytes($"{table}:"));
+        return rows.Range(SystemTables.Dropped, keys, rows.Position.Revision).Any()
+            ? [new Operation.DeleteRange(SystemTables.Dropped, keys.Start, keys.End)]
+            : [];
+    }
+
+    /// <summary>Forgets the drops of the columns that a new definition adds, and records those that it loses.</summary>
+    /// <remarks>A new table forgets all, because stored data may have the records of an earlier one.</remarks>
     public static IEnumerable<Operation> TrackColumns(
         IRowReader rows,
         string table,
         TableDefinition? before,
-        TableDefinition after,
-        bool records
+        TableDefinition after
     ) =>
-        OnlyIn(after, before)
-            .Select(name => KeyOfColumn(table, name))
-            .Where(key => IsRecorded(rows, key))
-            .Select(Forget)
-            .Concat(records ? OnlyIn(before, after).Select(name => Record(KeyOfColumn(table, name))) : []);
+        before is null
+            ? ForgetAll(rows, table)
+            : HiddenColumns
+                .Missing(after, before)
+                .Select(name => KeyOfColumn(table, name))
+                .Where(key => IsRecorded(rows, key))
+                .Select(Forget)
+                .Concat(HiddenColumns.Missing(before, after).Select(name => Record(KeyOfColumn(table, name))));
 
     /// <summary>Rejects an ensure that brings back a column. Omitting one took If-Match, so that counts too.</summary>
     public static ValidationError? CheckEnsure(
@@ -42,12 +53,14 @@ internal static class ProtectedDrops
         TableDefinition? before,
         TableDefinition after
     ) =>
-        OnlyIn(after, before)
-            .FirstOrDefault(name => before?.FindFormer(name) is not null || IsRecorded(rows, KeyOfColumn(table, name)))
+        before is not null
+        && HiddenColumns
+            .Missing(after, before)
+            .Find(name => before.FindFormer(name) is not null || IsRecorded(rows, KeyOfColumn(table, name)))
             is { } dropped
             ? new(
                 JsonPaths.Member("", dropped),
-                "was dropped, and --protect-columns keeps ensure from bringing it back: remove it from the request, "
+                "was dropped, and ensure does not bring it back: remove it from the request, "
                     + "or undo the drop with a PUT of the whole definition"
             )
             : null;
@@ -66,16 +79,10 @@ internal static class ProtectedDrops
             is { } former
             ? new(
                 JsonPaths.Member("", former),
-                "may still have plain strings at other replicas, which a format would hide, and --protect-columns is "
-                    + "set: add it with its former type, or choose another name"
+                "may still have plain strings at other replicas, which a format would hide: add it with its former "
+                    + "type, or choose another name"
             )
             : null;
 
     private static byte[] KeyOfColumn(string table, string name) => Encoding.UTF8.GetBytes($"{table}:column:{name}");
-
-    private static IEnumerable<string> OnlyIn(TableDefinition? one, TableDefinition? other) =>
-        NamesOf(one).Except(NamesOf(other));
-
-    private static IEnumerable<string> NamesOf(TableDefinition? table) =>
-        table is { IsFree: false } ? table.Columns.Select(static column => column.Name) : [];
 }

@@ -84,7 +84,7 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
 
     public ImmutableArray<FormerColumn> FormerColumns { get; init; } = [];
 
-    /// <summary>Whether it was ensured in this cluster, so that no whole definition narrows it by accident.</summary>
+    /// <summary>Whether it was ensured in this cluster, so that a new site's definition is united with it.</summary>
     public bool IsEnsured { get; init; }
 
     public const int MaxColumns = 1000;

@@ -32,7 +32,7 @@ internal static class ReadTable
         }
 
         call.Response.ContentType = "application/json";
-        return call.EndAsync(TableWriter.One(TableWriter.AsShown(call, found)));
+        return call.EndAsync(TableWriter.One(found));
     }
 
     /// <summary>

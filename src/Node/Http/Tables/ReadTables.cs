@@ -60,7 +60,7 @@ internal static class ReadTables
             json.WriteStartArray("items");
             foreach (var (table, size) in tables.Items)
             {
-                TableWriter.WriteItem(json, TableWriter.AsShown(call, table), size);
+                TableWriter.WriteItem(json, table, size);
             }
 
             json.WriteEndArray();

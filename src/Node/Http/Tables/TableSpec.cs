@@ -163,11 +163,7 @@ internal static class TableSpec
             ObjectOf(
                 Required("name", Text),
                 Optional("builtIn", Exactly(true)),
-                Optional(
-                    "ensured",
-                    Exactly(true),
-                    "A PUT that drops or narrows columns needs If-Match with a revision."
-                ),
+                Optional("ensured", Exactly(true), "An administrator has ensured the table in this cluster."),
                 Optional("revision", Long),
                 Optional("created", Long),
                 Optional("version", Long),
@@ -262,7 +258,8 @@ internal static class TableSpec
         {
             Description =
                 "Existing rows are returned according to the new definition: they get a new column's "
-                + "constant default or null, and a removed column is hidden. A column can become "
+                + "constant default or null, and a removed column is hidden. A definition that removes or narrows "
+                + "columns gets 409, unless If-Match names the current revision. A column can become "
                 + "required, or get a type other than any, only in a table with one leader, and only if "
                 + "every row conforms. For kv only maxRows and maxBytes can be defined: anything else is "
                 + "a 400 that names it, and {} removes its quota.",
@@ -293,7 +290,7 @@ internal static class TableSpec
             Description =
                 "It widens columns and raises quotas, and never drops, narrows or erases. The role admin is "
                 + "needed only if something changes. A definition that contradicts the existing table or a "
-                + "failed index gets 409. The request is always safe to repeat.",
+                + "failed index gets 409, and so does a column or index that was dropped. The request is always safe to repeat.",
             Parameters =
             [
                 CommonSpec.TableName,

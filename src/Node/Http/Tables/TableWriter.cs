@@ -6,18 +6,6 @@ namespace RaftCluster.Node.Http;
 
 internal static class TableWriter
 {
-    /// <summary>
-    /// Shows a table as ensured under <c>--protect-columns</c>. Otherwise <c>raftctl table create</c> would send
-    /// <c>If-Match</c> on its own, which lifts the protection.
-    /// </summary>
-    public static Table AsShown(Call call, Table table) =>
-        call.Node.Options.ProtectColumns && !table.IsBuiltIn
-            ? table with
-            {
-                Definition = table.Definition with { IsEnsured = true },
-            }
-            : table;
-
     /// <summary>A single table, in the form that a PUT accepts.</summary>
     public static byte[] One(Table table) =>
         JsonText.Write(json =>

@@ -40,7 +40,7 @@ internal static class WriteColumn
         }
 
         call.Response.ContentType = "application/json";
-        return call.EndAsync(TableWriter.One(TableWriter.AsShown(call, changed.Table)));
+        return call.EndAsync(TableWriter.One(changed.Table));
     }
 
     private static ValueTask RunAsync(Call call, string table, ColumnWrite write, ReadOnlyMemory<byte> body)
