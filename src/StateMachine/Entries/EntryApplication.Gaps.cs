@@ -22,6 +22,7 @@ internal sealed partial class EntryApplication
 
         // The new revisions are above all earlier ids and keys, so those need no offset any more.
         _rows.IdOffset = 0;
+        _rows.OffsetsKeys = false;
 
         // A restore may have stopped between the drop of an index and the revision that removes its entries.
         _indexed.AbandonUnowned(_rows.TablesOfEntries());

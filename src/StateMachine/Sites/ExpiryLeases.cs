@@ -169,6 +169,20 @@ public static partial class ExpiryLeases
         }
     }
 
+    /// <summary>
+    /// Returns a test for leases whose end is stamped with this site's id, as that of a row with merged columns is. A
+    /// restored site must first have its new id.
+    /// </summary>
+    public static Func<long, bool> NeedsSiteIdToEnd(IRowReader view)
+    {
+        var shared = ReadSharedTables(view);
+        var isAlwaysStamped = !SharedRows.RulesOf(view).ReplicatesExpiry;
+        return id =>
+            shared.Any
+            && view.RowsOfLease(id)
+                .Any(row => shared.Find(row.Table) is { } table && (isAlwaysStamped || table.MergesByColumns));
+    }
+
     internal static LeaseRecord? Find(Overlay rows, long id) =>
         id > 0 && !LeftOverLeases.Has(rows, id) && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is { } row
             ? LeaseRecord.Read(row.Value.Span)

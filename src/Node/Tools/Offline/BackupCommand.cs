@@ -23,8 +23,7 @@ internal static partial class BackupCommand
         Usage: raftcluster-node backup list ARCHIVE [--json]
                raftcluster-node backup verify BACKUPS [TARGET] [--quick] [--all] [--scratch FOLDER] [--json]
                raftcluster-node backup restore BACKUPS [TARGET] --data FOLDER --node ID
-                   [--http URL] [--peer HOST:PORT] [--cluster NAME] [--keep-deadlines]
-                   [--raise-revision | --keep-revision | --skip-revisions] [--rows-later] [--replace-site] [--json]
+                   [--http URL] [--peer HOST:PORT] [--cluster NAME] [--rows-later] [--replace-site] [--json]
                raftcluster-node backup rows FILE
 
           list       prints the revisions and times that an archive can restore
@@ -41,10 +40,7 @@ internal static partial class BackupCommand
         [--s3-region NAME] [--s3-addressing STYLE] [--insecure]. --history NAME chooses one incarnation of the cluster.
         TARGET is [--to-revision N] or [--to-time TIME], such as 2027-01-31T17:59:00Z. The default is the newest.
         --identity FILE has age's private keys for encrypted backups, and may be repeated.
-        --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
-        cluster that etcd's clients have used; --keep-revision turns it off.
-        --skip-revisions continues above them too, so that ETags of lost writes can't match, and keeps the history.
-        --keep-deadlines lets rows and leases expire at their original times, instead of restarting each ttl.
+        A restore keeps the history, continues above all revisions of the old cluster, and deletes overdue rows.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
         Exit codes: 0 success, 2 usage, 3 the directory can't be used, 5 disk error, 6 disk full, 7 corrupt.
         """;
@@ -167,14 +163,7 @@ internal static partial class BackupCommand
             "verify" => ([.. _targetOptions, "--scratch"], ["--quick", "--all"]),
             _ => (
                 [.. _targetOptions, "--data", "--node", "--http", "--peer", "--cluster"],
-                [
-                    "--rows-later",
-                    RestoredDeadlines.Option,
-                    SiteReplacement.Option,
-                    RevisionRaise.Raise,
-                    RevisionRaise.Keep,
-                    RevisionRaise.Skip,
-                ]
+                ["--rows-later", SiteReplacement.Option]
             ),
         };
         return OfflineArguments.Read(
@@ -360,17 +349,9 @@ internal static partial class BackupCommand
             return $"--peer '{peer}' {wrongPeer}";
         }
 
-        if (RevisionRaise.Read(arguments, out var raises) is { } conflict)
-        {
-            return conflict;
-        }
-
         restore = new BackupRestore(data, node, Addresses.Format(url), endPoint.ToString(), arguments["--cluster"])
         {
-            RaisesRevision = raises,
-            SkipsRevisions = arguments.Has(RevisionRaise.Skip),
             RowsLater = arguments.Has("--rows-later"),
-            KeepsDeadlines = arguments.Has(RestoredDeadlines.Option),
             ReplacesSite = arguments.Has(SiteReplacement.Option),
         };
         return null;

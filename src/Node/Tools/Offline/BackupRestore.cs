@@ -25,18 +25,6 @@ namespace RaftCluster.Node.Tools.Offline;
 internal sealed record BackupRestore(string Data, string Node, string Http, string Peer, string? Cluster)
 {
     /// <summary>
-    /// Whether to continue above every revision that the old cluster can have reached. Null does so if etcd's clients
-    /// have used the cluster, because they know no epochs, and must never see the revision go back.
-    /// </summary>
-    public bool? RaisesRevision { get; init; }
-
-    /// <summary>
-    /// Whether to continue above all revisions of the old cluster, but keep the older versions of rows readable.
-    /// <see cref="RaisesRevision"/> drops those.
-    /// </summary>
-    public bool SkipsRevisions { get; init; }
-
-    /// <summary>
     /// Whether to leave out the rows of placed tables, for <c>raftctl backup load</c> to add once more nodes have
     /// joined. Such a table spreads its rows over the members, so they may not fit on the first node.
     /// </summary>
@@ -44,9 +32,6 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
 
     /// <summary>Whether the new cluster replaces the site that was backed up, and resumes its links.</summary>
     public bool ReplacesSite { get; init; }
-
-    /// <summary>Whether leases keep their deadlines, instead of getting their full TTL again.</summary>
-    public bool KeepsDeadlines { get; init; }
 
     /// <summary>Runs the restore.</summary>
     /// <exception cref="BackupException">A backup is damaged; the partial restore was removed.</exception>
@@ -148,6 +133,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
 
         access?.MayMissRevocations |= location.LacksLaterFiles;
+        var now = TimeProvider.System.GetUtcNow();
+        var raisedTo = SkipRevisions(rowsFolder, last, now);
         access?.Store();
         var identity = NewIdentity(protection);
         var historyId = last.HistoryId == last.ClusterId ? null : last.HistoryId;
@@ -157,18 +144,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         };
         RecordFork(rowsFolder, identity, fork, access);
 
-        // 4. Keep the new cluster from repeating the old one's numbers. Fences and lease ids derive from revisions: if
-        // the backup ends at revision 100, the old cluster may have given out the fence 150. "start" is the position of
-        // the rows after this step.
-        var raises = SkipsRevisions || (RaisesRevision ?? last.EtcdClients);
-        var now = TimeProvider.System.GetUtcNow();
-        var start = SkipsRevisions
-            ? RevisionRaise.SkipRevisions(rowsFolder, last.EtcdClients, now)
-            : RevisionRaise.Run(rowsFolder, last.EtcdClients, raises, now);
-        if (KeepsDeadlines)
-        {
-            start = RestoredDeadlines.Keep(rowsFolder, chain, position, now);
-        }
+        // 4. Delete the rows that have expired since the backup. "start" is the position of the rows after that.
+        var start = RestoredDeadlines.Count(rowsFolder, chain, position, now);
 
         // 5. Write Raft's files: the term, an empty log, the pointer to the rows, and the members.
         await CreateLogAsync(log, start, last.CurrentTerm);
@@ -182,12 +159,21 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         pointer.Write(disk, folder.Path);
         Recovery.StoreOnlyMember(folder.Path, Recovery.MemberAt(Node, Http, Peer), start.Index, start.Term);
 
-        return new Restored(position, identity, RaisedTo: raises ? start.Revision : null)
+        return new Restored(position, identity, raisedTo)
         {
             Leaderless = tables.FindAll(table => !postponedTables.Contains(table.Name)),
             PostponedTables = postponedTables,
             Access = access,
         };
+    }
+
+    /// <summary>Continues above the old cluster's revisions. It must come before any other write.</summary>
+    private static long SkipRevisions(string folder, BackupHeader last, DateTimeOffset now)
+    {
+        using var rows = RowStore.Open(folder);
+        var (target, transactions) = RevisionRaise.Skip(rows, shared: rows.Applied.Revision, last.Position, now);
+        RevisionRaise.Apply(rows, transactions);
+        return target;
     }
 
     private static void RecordFork(string folder, NodeIdentity identity, Fork fork, RestoredAccess? access)
@@ -285,10 +271,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         json.WriteString("clusterId", restored.Identity.ClusterId);
         json.WriteNumber("epoch", restored.Identity.Epoch);
         json.WriteNumber("revision", restored.Position.Revision);
-        if (restored.RaisedTo is { } raised)
-        {
-            json.WriteNumber("raisedTo", raised);
-        }
+        json.WriteNumber("raisedTo", restored.RaisedTo);
     }
 
     /// <summary>Generates a random cluster id, so that even clusters restored from the same backup differ.</summary>
@@ -307,8 +290,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
 }
 
 /// <summary>The result of a restore.</summary>
-/// <param name="RaisedTo">The revision at which the new cluster continues; null if it was not raised.</param>
-internal sealed record Restored(AppliedPosition Position, NodeIdentity Identity, long? RaisedTo)
+/// <param name="RaisedTo">The revision at which the new cluster continues.</param>
+internal sealed record Restored(AppliedPosition Position, NodeIdentity Identity, long RaisedTo)
 {
     /// <summary>The site that was backed up; null if the cluster had no links.</summary>
     public RestoredSite? Site { get; init; }

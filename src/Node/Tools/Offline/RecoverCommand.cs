@@ -19,9 +19,8 @@ internal static class RecoverCommand
     public const string Help = """
         raftcluster-node recover: turns a surviving data directory into a one-member cluster after permanent quorum loss
 
-        Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss] [--keep-deadlines]
-                   [--skip-entry N[,N …]] [--accept-empty-tables] [--raise-revision | --keep-revision]
-                   [--replace-site] [--json]
+        Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss]
+                   [--skip-entry N[,N …]] [--accept-empty-tables] [--replace-site] [--json]
 
         Without --i-accept-data-loss it shows what each surviving data directory holds, and changes nothing.
         With it, the directory with the newest log becomes the only member of a new cluster, in the next epoch.
@@ -31,9 +30,7 @@ internal static class RecoverCommand
         --skip-entry leaves out a log entry that no node can apply, and keeps all others. A node logs it as it exits.
         Its revisions remain, but are empty. N:COUNT specifies how many it had, if the later entries don't show that.
         --accept-empty-tables continues even if leaderless tables that were created after that entry would start empty.
-        --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
-        cluster that etcd's clients have used; --keep-revision turns it off.
-        --keep-deadlines lets rows and leases expire at their original times, instead of restarting each ttl.
+        The new cluster keeps the history, and continues above all revisions of the old one. Overdue rows are deleted.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
         Exit codes: 0 shown or done, 2 usage, 3 the directories can't be used, 5 disk error, 6 disk full.
         """;
@@ -43,16 +40,7 @@ internal static class RecoverCommand
         var arguments = OfflineArguments.Read(
             words,
             options: ["--data", Skip],
-            switches:
-            [
-                Accept,
-                AcceptEmpty,
-                "--json",
-                SiteReplacement.Option,
-                RevisionRaise.Raise,
-                RevisionRaise.Keep,
-                RestoredDeadlines.Option,
-            ],
+            switches: [Accept, AcceptEmpty, "--json", SiteReplacement.Option],
             out var problem
         );
         if (arguments.Help)
@@ -77,10 +65,8 @@ internal static class RecoverCommand
             problem = "--data names a directory twice";
         }
 
-        // Whether to raise the revision is null without either switch. Giving both is the error.
-        var conflict = RevisionRaise.Read(arguments, out var raises);
         var wrongIndex = ReadSkips(arguments, out var skips);
-        problem ??= conflict ?? wrongIndex;
+        problem ??= wrongIndex;
         if (problem is not null)
         {
             error.WriteLine($"raftcluster-node: {problem}; see 'raftcluster-node recover --help'");
@@ -89,7 +75,7 @@ internal static class RecoverCommand
 
         return BackupCommand.ReportErrorsAsync(
             error,
-            () => Task.FromResult(Run(folders, raises, skips, arguments, output, error))
+            () => Task.FromResult(Run(folders, skips, arguments, output, error))
         );
     }
 
@@ -122,7 +108,6 @@ internal static class RecoverCommand
 
     private static int Run(
         string[] folders,
-        bool? raises,
         Dictionary<long, long?> skips,
         OfflineArguments arguments,
         TextWriter output,
@@ -133,9 +118,7 @@ internal static class RecoverCommand
             .. folders.Select(folder => SurvivingFolder.Read(folder, skips.Keys.ToHashSet())),
         ])
         {
-            RaisesRevision = raises,
             Skips = skips,
-            KeepsDeadlines = arguments.Has(RestoredDeadlines.Option),
             ReplacesSite = arguments.Has(SiteReplacement.Option),
         };
         var acceptsDataLoss = arguments.Has(Accept);
@@ -265,11 +248,7 @@ internal static class RecoverCommand
             $"DONE. {folder.Path} is now node {identity.Node}, "
                 + $"the only member of the new cluster {identity.ClusterId}, epoch {identity.Epoch}."
         );
-        if (recovery.RaisedTo is { } raised)
-        {
-            output.WriteLine($"Now {RevisionRaise.Describe(raised)}.");
-        }
-
+        output.WriteLine($"Now {RevisionRaise.Describe(recovery.RaisedTo!.Value)}.");
         output.WriteLine($"The old files are kept in {Path.Combine(folder.Path, $"before-epoch-{identity.Epoch}")}.");
         output.WriteLine("NEVER START A NODE ON THE OTHER OLD DIRECTORIES AGAIN: they belong to the old cluster.");
         output.WriteLine("KEEP THEM until you have checked the new cluster and backed it up.");

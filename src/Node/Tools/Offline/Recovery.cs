@@ -45,20 +45,11 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
     private RecoveryTrial? _trial;
 
-    /// <summary>
-    /// Whether to raise the revision beyond all that the old cluster can have reached, so that etcd's clients, which
-    /// know no epochs, read everything again. Null does it when such clients have used the cluster.
-    /// </summary>
-    public bool? RaisesRevision { get; init; }
-
-    /// <summary>The revision at which the new cluster continues; null if it was not raised.</summary>
+    /// <summary>The revision at which the new cluster continues; null before the recovery.</summary>
     public long? RaisedTo { get; private set; }
 
     /// <summary>Whether the new cluster replaces the site that the old one was, and resumes its links.</summary>
     public bool ReplacesSite { get; init; }
-
-    /// <summary>Whether rows and leases expire at their original times, instead of getting a whole TTL again.</summary>
-    public bool KeepsDeadlines { get; init; }
 
     /// <summary>That site; null before the recovery, and if the cluster had no links.</summary>
     public RestoredSite? Site { get; private set; }
@@ -128,7 +119,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
             if (rejection is null)
             {
-                var replicas = new ReplicaMerge(chosen, HistoryIdOf(chosen), _trial.Replicas);
+                var replicas = new ReplicaMerge(chosen, HistoryIdOf(chosen), _trial.Replicas, _trial.LeaderlessTables);
                 replicas.RunAsync(folders).GetAwaiter().GetResult();
                 (Trial, Replicas) = (_trial, replicas);
             }
@@ -217,7 +208,6 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
                 .GetAwaiter()
                 .GetResult();
             var trial = Trial!;
-            var raises = RaisesRevision ?? trial.HasEtcdClients;
             var newRows = trial.ReplacesRows ? KeepRows(chosen, trial) : null;
             Replicas!.Stage();
             var newIdentity = RewriteIdentity(chosen, now);
@@ -237,7 +227,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
             // This must come last, because it may append an entry that the old cluster does not have. From then on, the
             // node must never contact that cluster again.
-            RaisedTo = ForkAsync(chosen, newIdentity, trial, raises, now).GetAwaiter().GetResult();
+            RaisedTo = ForkAsync(chosen, newIdentity, trial, now).GetAwaiter().GetResult();
             var rowsFolder = newRows ?? (chosen.Pointer ?? StorePointer.First).Folder;
             Site = RestoredSite.Finish(chosen.Path, rowsFolder, newIdentity, ReplacesSite);
             LocalDisk.Instance.Delete(DataFolder.UnfinishedRecoveryOf(chosen.Path, newIdentity.Epoch));
@@ -370,14 +360,12 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
     /// <summary>
     /// Records the fork. The old cluster may have given out revisions, lease ids and fences after it, which the new one
-    /// would reuse. So this then raises the revision if <paramref name="raises"/> is set, and otherwise adds an offset
-    /// to new lease ids and fences. Returns the raised revision, or null.
+    /// must not reuse. So this skips ahead, and returns the new revision. It also deletes the overdue rows.
     /// </summary>
-    private async Task<long?> ForkAsync(
+    private async Task<long> ForkAsync(
         SurvivingFolder chosen,
         NodeIdentity identity,
         RecoveryTrial trial,
-        bool raises,
         DateTimeOffset now
     )
     {
@@ -386,25 +374,22 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         RowReplay.Apply(storage.Rows, storage.Log, storage.Log.LastIndex);
 
         var lineage = LineageOf(storage.Rows, trial, chosen, identity);
-        if (trial.LostAccessChanges is [_, ..] lost)
+
+        // Losing writes must not bring back a revoked token. An entry before those changes would hide them from a
+        // recovery that is repeated after a crash, so they share the entry that skips revisions.
+        var (raisedTo, skip) = RevisionRaise.Skip(storage.Rows, trial.Unchanged, storage.Rows.Applied, now);
+        await RevisionRaise.AppendAsync(storage.Rows, storage.Log, [.. skip, .. trial.LostAccessChanges]);
+        if (trial.LostAccessChanges is [_, ..])
         {
-            // Losing writes must not bring back a revoked token.
-            await RevisionRaise.AppendAsync(storage.Rows, storage.Log, lost);
             storage.Rows.OnAccessChangesRepeated();
         }
 
-        // An entry before those changes would hide them from a recovery that is repeated after a crash.
         foreach (var entry in lineage)
         {
             await RevisionRaise.AppendAsync(storage.Rows, storage.Log, entry);
         }
 
-        var raisedTo = await RevisionRaise.RunAsync(storage.Rows, storage.Log, raises, now);
-        if (KeepsDeadlines)
-        {
-            await RestoredDeadlines.KeepAsync(storage.Rows, storage.Log, identity.Epoch, now);
-        }
-
+        await RestoredDeadlines.CountAsync(storage.Rows, storage.Log, identity.Epoch, now);
         return raisedTo;
     }
 

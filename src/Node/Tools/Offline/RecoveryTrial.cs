@@ -71,7 +71,11 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
             folder.AppliedIndex >= skips.Min() || new ServedTables(folder.Path).After(Fork).Count > 0
         );
 
-    public bool HasEtcdClients { get; private set; }
+    /// <summary>The last revision before the first write that is left out; the last one if none is.</summary>
+    public long Unchanged => Skipped.Exists(static entry => entry.Revisions > 0) ? BeforeSkips : Revision;
+
+    /// <summary>The revisions that have created the leaderless tables which keep their rows.</summary>
+    public IReadOnlySet<long> LeaderlessTables { get; private set; } = new HashSet<long>();
 
     /// <summary>The changes of tokens, roles and issuers that a node has applied, and that are in no log.</summary>
     public byte[][] LostAccessChanges { get; private set; } = [];
@@ -196,15 +200,15 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
 
     private void RecordResult(RowStore rows)
     {
-        using var view = rows.Read();
-        (Revision, HasEtcdClients) = (view.Position.Revision, Notes.HasEtcdClients(view));
+        Revision = rows.Applied.Revision;
         LostAccessChanges = AccessJournal.ChangesAfter(rows.Applied, AllStores);
         if (skips.All(index => index > rows.Applied.Index))
         {
             Fork = BeforeSkips = Revision;
         }
 
-        var later = new TableRouter(rows).Leaderless.Where(table => table.Created > Fork).ToList();
+        var leaderless = new TableRouter(rows).Leaderless;
+        var later = leaderless.Where(table => table.Created > Fork).ToList();
         if (later.Count > 0 && rows.Applied.Index == Chosen.Last.Index)
         {
             // A replica knows a table by the revision that created it. If the nodes have served exactly these, apart
@@ -215,6 +219,7 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         }
 
         EmptiedTables = [.. later.Where(table => table.Created > Fork).Select(table => table.Name)];
+        LeaderlessTables = leaderless.Select(table => table.Created).Where(id => id <= Fork).ToHashSet();
     }
 
     /// <summary>Applies the log up to an entry, and sets <see cref="Rejection"/> if that is not possible.</summary>

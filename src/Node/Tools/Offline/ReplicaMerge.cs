@@ -13,7 +13,8 @@ namespace RaftCluster.Node.Tools.Offline;
 /// scratch folder. Rows of partitions that the chosen node does not own become hinted rows, which it delivers later.
 /// </summary>
 /// <param name="history">The id of the history that the recovery ends.</param>
-internal sealed class ReplicaMerge(SurvivingFolder chosen, ulong history, string scratch)
+/// <param name="kept">The tables of the new cluster. The node discards the rows of the others.</param>
+internal sealed class ReplicaMerge(SurvivingFolder chosen, ulong history, string scratch, IReadOnlySet<long> kept)
 {
     /// <summary>Where the result waits while the folder gets its new identity.</summary>
     private const string StagedName = LocalReplica.FolderName + ".recovered";
@@ -189,8 +190,12 @@ internal sealed class ReplicaMerge(SurvivingFolder chosen, ulong history, string
                 outdated += isOutdated ? rows.Count() : 0;
                 if (isUsed && !isResult)
                 {
+                    var counts = kept.Contains(StorageKeys.TableOf(rows.Key));
                     await result.ApplyAsync([
-                        .. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => Merge(stored, row.Record))),
+                        .. rows.Select(row => new ReplicaWrite(
+                            row.StorageKey,
+                            stored => Merge(stored, row.Record, counts)
+                        )),
                     ]);
                 }
                 else if (!isUsed && isResult)
@@ -213,10 +218,10 @@ internal sealed class ReplicaMerge(SurvivingFolder chosen, ulong history, string
             Warn(source.Folder, $"are older than deletes in another directory, so {outdated} of them are left out");
         }
 
-        ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> stored, byte[] record)
+        ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> stored, byte[] record, bool counts)
         {
             var merged = ReplicaRecord.Merge(stored, record);
-            changed += merged.Equals(stored) ? 0 : 1;
+            changed += counts && !merged.Equals(stored) ? 1 : 0;
             return merged;
         }
     }

@@ -5,10 +5,6 @@ using RaftCluster.Node.Features.Backups;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>Prints what <c>raftcluster-node backup restore</c> has done, and what the operator must do next.</summary>
-/// <param name="restored">
-/// The result. Its <c>RaisedTo</c> is the revision at which the new cluster continues, if that was raised above all
-/// revisions of the old cluster, as etcd's clients need it. Otherwise it is null.
-/// </param>
 internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Restored restored)
 {
     /// <summary>
@@ -84,20 +80,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         );
         VerifiedBackup.PrintTime(output, position);
         VerifiedBackup.Print(output, restored.Leaderless);
-        if (raisedTo is { } raised)
-        {
-            output.WriteLine(
-                restore.SkipsRevisions ? RevisionRaise.DescribeSkip(raised) : RevisionRaise.Describe(raised)
-            );
-        }
-
-        // The operator has left the choice to the default, and the backup knows of no etcd client. Warn that one may
-        // have come later.
-        if (raisedTo is null && restore.RaisesRevision is null)
-        {
-            output.WriteLine(RevisionRaise.NoEtcdClients);
-        }
-
+        output.WriteLine(RevisionRaise.Describe(raisedTo));
         StartCommands.Print(output, data, identity);
         if (restored.Subscriptions > 0)
         {
@@ -124,7 +107,7 @@ internal sealed record RestoreOutput(
     string StateHash,
     string? Time,
     Dictionary<string, LeaderlessOutput>? Leaderless,
-    long? RaisedTo,
+    long RaisedTo,
     RestoredSite? Site,
     AccessOutput? Access
 );

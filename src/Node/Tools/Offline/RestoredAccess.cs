@@ -31,7 +31,7 @@ internal sealed class RestoredAccess
         (Position, Lineage) = (rows.Position, new Lineage(rows, restored));
         _credentials = InheritedAccess
             .Of(rows)
-            .ToDictionary(one => (one.Table, one.Name), one => new RestoredCredential(one, restored.Last.EtcdClients));
+            .ToDictionary(one => (one.Table, one.Name), one => new RestoredCredential(one, mayBeUser: true));
     }
 
     /// <summary>The position to which the rows were restored.</summary>

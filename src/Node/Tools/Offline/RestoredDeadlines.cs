@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Core.Leases;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
@@ -8,21 +9,20 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
-/// Carries the deadlines of leases into the epoch of a restored or recovered cluster, and counts the time since the
-/// backup or the last log entry against them. Times are in milliseconds.
+/// Counts the time since the backup or the last log entry against the leases of a restored or recovered cluster. It
+/// ends the overdue ones as a leader would, and carries the deadlines of the others into the new epoch. Times are in
+/// milliseconds.
 /// </summary>
 internal static class RestoredDeadlines
 {
-    public const string Option = "--keep-deadlines";
-
-    private const int DeadlinesPerEntry = 1024;
+    private const int LeasesPerEntry = 1024;
 
     /// <summary>A lease that outlived its deadline by more than this was renewed, and not merely ended late.</summary>
     private const long MaxExpiryDelay = 10_000;
 
-    /// <summary>Saves a deadline for each lease, in rows that have no log yet.</summary>
+    /// <summary>Counts the time in rows that have no log yet.</summary>
     /// <param name="reached">The position to which the backups were restored.</param>
-    public static AppliedPosition Keep(string folder, BackupChain chain, AppliedPosition reached, DateTimeOffset now)
+    public static AppliedPosition Count(string folder, BackupChain chain, AppliedPosition reached, DateTimeOffset now)
     {
         using var rows = RowStore.Open(folder);
         var last = chain.Last;
@@ -30,31 +30,29 @@ internal static class RestoredDeadlines
         // Only the full backup has deadlines. Later files show no renewals, only that a lease still existed.
         var savedAt = chain.Backups[0].Header.CreatedAt.ToUnixTimeMilliseconds();
         var aliveAt = reached.Revision == last.Revision ? last.CreatedAt.ToUnixTimeMilliseconds() : reached.Time / 1000;
-        foreach (var checkpoint in Checkpoints(rows, oldEpochs: [last.Epoch], savedAt, aliveAt, now))
+        foreach (var transaction in Transactions(rows, oldEpochs: [last.Epoch], savedAt, aliveAt, now))
         {
-            RevisionRaise.Apply(rows, [checkpoint]);
+            RevisionRaise.Apply(rows, [transaction]);
         }
 
         return rows.Applied;
     }
 
-    /// <summary>Saves a deadline for each lease, after the rows have applied their whole log.</summary>
-    public static async Task KeepAsync(RowStore rows, IRaftLog log, int newEpoch, DateTimeOffset now)
+    /// <summary>Counts the time in rows that have applied their whole log.</summary>
+    public static async Task CountAsync(RowStore rows, IRaftLog log, int newEpoch, DateTimeOffset now)
     {
         // Each interrupted recovery has added an epoch, and may have carried only some deadlines into it.
-        var endedAt = rows.Applied.Time / 1000;
-        foreach (
-            var checkpoint in Checkpoints(rows, [.. Enumerable.Range(1, newEpoch - 1)], endedAt, aliveAt: null, now)
-        )
+        int[] oldEpochs = [.. Enumerable.Range(1, newEpoch - 1)];
+        foreach (var transaction in Transactions(rows, oldEpochs, rows.Applied.Time / 1000, aliveAt: null, now))
         {
-            await RevisionRaise.AppendAsync(rows, log, [checkpoint]);
+            await RevisionRaise.AppendAsync(rows, log, [transaction]);
         }
     }
 
     /// <param name="oldEpochs">The epochs whose deadlines count. The new one follows the last.</param>
     /// <param name="savedAt">The time at which the saved lease clock is taken to stand.</param>
     /// <param name="aliveAt">When a backup last showed their leases; null for a recovery.</param>
-    private static IEnumerable<byte[]> Checkpoints(
+    private static IEnumerable<byte[]> Transactions(
         RowStore rows,
         int[] oldEpochs,
         long savedAt,
@@ -69,38 +67,85 @@ internal static class RestoredDeadlines
         // records up to which time an earlier run has counted.
         var countedUntil = Math.Max(savedAt, saved.Sequence);
         var until = Math.Max(now.ToUnixTimeMilliseconds(), Math.Max(aliveAt ?? 0, countedUntil));
-        var clock = new LeaseClock(oldEpochs[^1] + 1, Math.Max(1, rows.Applied.Term), until, OnLeaseClock(until));
+        var clock = new LeaseClock(oldEpochs[^1] + 1, RevisionRaise.TermOf(rows), until, OnLeaseClock(until));
 
-        // Shared rows have deadlines of their own, which other sites may have extended.
-        var shared = ExpiryLeases
-            .WithReplicatedDeadline(view)
-            .Select(static lease => lease.Id)
-            .Concat(ExpiryLeases.Proxies(view).Select(static lease => lease.Id))
-            .ToHashSet();
-        var deadlines =
-            from each in LeaseRecord.All(view)
-            where !shared.Contains(each.Id)
-            select new LeaseDeadline(each.Id, each.Created, Math.Max(1, DeadlineOf(each.Id, each.Lease)));
-        foreach (var some in deadlines.Chunk(DeadlinesPerEntry))
+        // Shared rows have deadlines of their own, and only another site can end the lease that a proxy stands for.
+        var shared = ExpiryLeases.WithReplicatedDeadline(view).ToDictionary(each => each.Id, each => each.Deadline);
+        var proxies = ExpiryLeases.Proxies(view).Select(static each => each.Id).ToHashSet();
+        var needsSiteId = ExpiryLeases.NeedsSiteIdToEnd(view);
+        foreach (var some in LeaseRecord.All(view).Where(each => !proxies.Contains(each.Id)).Chunk(LeasesPerEntry))
         {
-            clock = clock with { Sequence = clock.Sequence + 1 };
-            yield return Notes.Encode(new LeaseCheckpoint(clock, some));
+            List<DueLease> overdue = [];
+            List<LeaseDeadline> deadlines = [];
+            foreach (var (id, created, lease) in some)
+            {
+                var isShared = shared.TryGetValue(id, out var replicated);
+                var (deadline, isRenewed) = isShared ? (OnLeaseClock(replicated / 1000), false) : DeadlineOf(id, lease);
+                if (deadline <= clock.Ms && !needsSiteId(id))
+                {
+                    overdue.Add(new DueLease(id, created));
+                }
+                else if (!isShared)
+                {
+                    // Only a withdrawal removes the deadline that a row has had since its put.
+                    if (isRenewed)
+                    {
+                        deadlines.Add(new LeaseDeadline(id, created, Ms: 0));
+                    }
+
+                    deadlines.Add(new LeaseDeadline(id, created, Math.Max(1, deadline)));
+                }
+            }
+
+            if (deadlines.Count > 0)
+            {
+                clock = clock with { Sequence = clock.Sequence + 1 };
+                yield return Notes.Encode(new LeaseCheckpoint(clock, deadlines));
+            }
+
+            foreach (var group in GroupByRows(view, overdue))
+            {
+                yield return EntryCodec.EncodeTransaction(Transaction.Of(DueLease.End(group, clock.Term)));
+            }
         }
 
-        long DeadlineOf(long id, LeaseRecord lease)
+        (long Deadline, bool IsRenewed) DeadlineOf(long id, LeaseRecord lease)
         {
-            var deadline = oldEpochs.Max(epoch => LeaseCheckpoint.DeadlineOf(view, id, epoch));
+            var deadline = RowDeadlines.Of(view, id) is { } sincePut
+                ? OnLeaseClock(sincePut / 1000)
+                : oldEpochs.Max(epoch => LeaseCheckpoint.DeadlineOf(view, id, epoch));
             if (aliveAt is not { } seenAt)
             {
                 // Frequent renewals write no entry, so they may have continued long after the log's last one.
-                return deadline ?? (OnLeaseClock(until) + lease.TtlMs);
+                return (deadline ?? (OnLeaseClock(until) + lease.TtlMs), false);
             }
 
             var known = deadline ?? (OnLeaseClock(Math.Max(savedAt, lease.Created / 1000)) + lease.TtlMs);
-            var wasRenewed = seenAt > savedAt && known + MaxExpiryDelay < OnLeaseClock(seenAt);
-            return wasRenewed ? OnLeaseClock(seenAt) + lease.TtlMs : known;
+            var isRenewed = seenAt > savedAt && known + MaxExpiryDelay < OnLeaseClock(seenAt);
+            return (isRenewed ? OnLeaseClock(seenAt) + lease.TtlMs : known, isRenewed);
         }
 
         long OnLeaseClock(long time) => saved.Ms + time - countedUntil;
+    }
+
+    /// <summary>Splits leases into groups whose keys fit into memory together.</summary>
+    private static List<List<DueLease>> GroupByRows(IRowReader view, List<DueLease> leases)
+    {
+        List<List<DueLease>> groups = [];
+        var rows = 0;
+        foreach (var lease in leases)
+        {
+            var own = view.RowsOfLease(lease.Id).Take(LeaseRecord.MaximumRows).Count();
+            if (groups.Count == 0 || rows + own > LeaseRecord.MaximumRows)
+            {
+                groups.Add([]);
+                rows = 0;
+            }
+
+            groups[^1].Add(lease);
+            rows += own;
+        }
+
+        return groups;
     }
 }
