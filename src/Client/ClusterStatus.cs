@@ -47,7 +47,7 @@ public sealed record ClusterStatus
     public string? LeaderUnreachable { get; init; }
 
     /// <summary>
-    /// Why <c>--strict-addresses</c> leaves this node without a leader, and the remedy; null if it does not.
+    /// Why an unconfirmed address leaves this node without a leader, and the remedy; null if it does not.
     /// </summary>
     public string? AddressProblem { get; init; }
 

@@ -25,9 +25,6 @@ public sealed record ConsensusOptions
     /// </summary>
     internal Func<Member, PeerAddress> Route { get; init; } = static member => member.Peer;
 
-    /// <summary>An alternative address for a node that is not at its configured one; null for none.</summary>
-    internal Func<string, PeerAddress?> AlternativeAddress { get; init; } = static _ => null;
-
     /// <summary>What this node requires of its clients.</summary>
     internal ClientAuthentication Authentication { get; init; }
 
@@ -36,6 +33,9 @@ public sealed record ConsensusOptions
 
     /// <summary>The members as the operator has specified them for this start.</summary>
     internal ImmutableArray<Member> SpecifiedAddresses { get; init; } = [];
+
+    /// <summary>Those of them that the operator has changed since this node last had a leader.</summary>
+    internal ImmutableArray<Member> EditedMembers { get; init; } = [];
 
     /// <summary>Asks each node at <c>--join</c> which member of this cluster it is; null if it does not say.</summary>
     internal Func<IEnumerable<Task<Member?>>> IdentifyAtJoin { get; init; } = static () => [];
@@ -109,15 +109,6 @@ public sealed record ConsensusOptions
 
     /// <summary>Who decides that this node stands for election.</summary>
     public FailoverMode Failover { get; init; }
-
-    /// <summary>Whether a new cluster needs all its voters to bootstrap, not only a majority.</summary>
-    public bool NeedsAllToBootstrap { get; init; }
-
-    /// <summary>Whether only an operator may give up the leaderless rows of an unreachable member.</summary>
-    public bool StrictRemoval { get; init; }
-
-    /// <summary>Whether a node with an unknown address is rejected until a known member confirms it.</summary>
-    public bool StrictAddresses { get; init; }
 
     /// <summary>Whether a leader raises fences, lease ids and generated keys to the time before it writes.</summary>
     public bool UniqueIds { get; init; }

@@ -44,17 +44,16 @@ internal static class ExclusionMessages
     /// <summary>The message for a former only voter, whose cluster has grown since its directory was copied.</summary>
     public static string OldCopy(string node, string member) =>
         $"the data directory of {node} is an old copy: it has {node} as the only voter, but {member} is in a later "
-        + "list of members, which has a leader. Move the directory aside, and start this node with an empty one and "
-        + "--join (docs/operate/members.md)";
+        + "list of members. Move the directory aside, and start this node with an empty one and --join "
+        + "(docs/operate/members.md)";
 
     public static string Unconfirmed(string caller) =>
-        $"this node rejects {caller}, which may be a clone: no known member confirms its address. If the cluster "
-        + $"added or moved {caller} while this node was away, restart this node with the current --members or --join. "
-        + AllowMove;
+        $"this node rejects {caller}, which may be a clone: no known member confirms its address. If you have added or "
+        + $"moved {caller}, restart this node with the current --members or --join (docs/operate/members.md)";
 
     public static string AllowMove =>
-        "If the running voters that have kept their addresses are not a majority, and you mean to move the cluster, "
-        + "restart all nodes once with --strict-addresses=false (docs/operate/members.md)";
+        "If the running voters that keep their addresses are not a majority, restart all voters with the current "
+        + "--members (docs/operate/members.md)";
 
     public static string TwoHistories(string one, string other) =>
         $"{one} and {other} have different histories, because nodes restarted with empty data directories or old "

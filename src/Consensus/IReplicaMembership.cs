@@ -27,8 +27,8 @@ internal interface IReplicaMembership
     ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation);
 
     /// <summary>
-    /// Gives a leaving member its placement weight back. An unresponsive one stays marked until it responds, or the
-    /// next attempt could take it for dead, and lose its rows.
+    /// Gives a leaving member its placement weight back. An unresponsive one stays marked until it responds, or a
+    /// leader of 0.8.0 could take it for dead, and lose its rows.
     /// </summary>
     Task<WeightRestoration> CancelLeavingAsync(string node, bool isAlive, CancellationToken cancellation);
 
@@ -58,4 +58,8 @@ internal enum WeightRestoration
 
 /// <summary>Why a member can't be removed now.</summary>
 /// <param name="IsFinal">Whether a retry can't help.</param>
-internal sealed record RemovalWait(string Why, bool IsFinal);
+internal sealed record RemovalWait(string Why, bool IsFinal)
+{
+    /// <inheritdoc cref="MembershipResponse.Rejected.HasBegun"/>
+    public bool HasBegun { get; init; }
+}

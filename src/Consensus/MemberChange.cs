@@ -132,9 +132,13 @@ public abstract record MembershipResponse
     /// </summary>
     public sealed record NotLeader : MembershipResponse;
 
-    /// <summary>Rejected: nothing was done.</summary>
+    /// <summary>Rejected: the members are unchanged.</summary>
     /// <param name="Detail">The same in a sentence.</param>
-    public sealed record Rejected(MembershipRejection Reason, string Detail) : MembershipResponse;
+    public sealed record Rejected(MembershipRejection Reason, string Detail) : MembershipResponse
+    {
+        /// <summary>Whether the removal may have set the member's weight to 0, so that its partitions move.</summary>
+        public bool HasBegun { get; init; }
+    }
 
     /// <summary>The outcome is unknown: the entry is in some logs, and may or may not be committed later.</summary>
     public sealed record Unknown(string Why) : MembershipResponse;

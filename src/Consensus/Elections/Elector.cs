@@ -309,11 +309,6 @@ internal sealed partial class Elector(
                     // all nodes have started.
                     case Step.Campaign { ClearedBy: var poll } when _campaigning.IsCompleted:
                         Announce(isNewCampaign: poll.Kind == PollKind.RollCall, view);
-                        if (poll.IsBootstrap && poll.Others.Except(poll.Votes).ToArray() is [_, ..] absent)
-                        {
-                            BootstrapWarnings.WithoutVoters(logger, string.Join(", ", absent));
-                        }
-
                         _campaigning = StartRoleChange(() => raft.CampaignAsync(poll.Request.Term, _stopping.Token));
                         break;
                     case Step.Count count:

@@ -55,7 +55,7 @@ internal sealed partial class LeadershipChanges(
 
         if (storage.Log.LastIndex == 0)
         {
-            BootstrapWarnings.Alone(logger);
+            Log.Bootstraps(logger);
         }
 
         persistent.LeadAlone();
@@ -301,5 +301,13 @@ internal sealed partial class LeadershipChanges(
 
         [LoggerMessage(1005, LogLevel.Information, "this node is {State}")]
         public static partial void Drained(ILogger logger, string state);
+
+        [LoggerMessage(
+            1265,
+            LogLevel.Warning,
+            "bootstrapping a new, empty cluster with this node as its only voter. That is expected at its first start. "
+                + "If it has had data before, stop it and mount its volume. --first-start never prevents this"
+        )]
+        public static partial void Bootstraps(ILogger logger);
     }
 }

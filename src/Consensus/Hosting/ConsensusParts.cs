@@ -290,6 +290,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
                         Authentication = options.Authentication,
                     },
             CheckExposure = (peer, span, members) => CheckExposure(options, storage, peer, span, members),
+            CheckOldCopy = (peer, process, members) => Core.OldCopies.Check(peer, process, members),
+            MayDialEdits = () => Core.Edits.ArePending,
             IsFork = async members => await Core.Forks.JudgeAsync(members) != ForkVerdict.None,
             OnDuplicate = (sender, message) => Core.Claim.OnDuplicateReportedAsync(sender, message),
             HistorySpan = () => HistorySpanOf(options, storage),

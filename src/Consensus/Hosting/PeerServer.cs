@@ -114,8 +114,8 @@ internal sealed partial class PeerServer(
         Admit(connection, hello);
         try
         {
-            // Timing skips the check of strict addresses, so its log report may be a clone's.
-            if (!options.StrictAddresses || hello.Channel != PeerChannel.Timing)
+            // Timing skips the check of addresses, so its log report may be a clone's.
+            if (hello.Channel != PeerChannel.Timing)
             {
                 identity.OnLogReport?.Invoke(hello.From, hello.HistorySpan, hello.LogReport);
             }
@@ -387,6 +387,7 @@ internal sealed partial class PeerServer(
             ),
             _ when hello.Channel == PeerChannel.Identity => null,
             _ when hello.From == identity.NodeId || IsUnknown(hello) => ExclusionMessages.NotAnotherMember(hello.From),
+            _ when identity.CheckOldCopy(hello.From, hello.Process, hello.Members) is { } oldCopy => oldCopy,
             _ when _handler is null => $"{identity.NodeId} {HelloRejection.StartingOrStopping}",
             _ => identity.CheckExposure(hello.From, hello.HistorySpan, hello.Members),
         };

@@ -152,11 +152,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         // Elections.
         Contact = new LeaderContact(time);
         _outdatedLeaders = new OutdatedLeaders(log, configurations, raft, logger);
-        var rules = new ElectionRules(self, options.Failover, timeout, random)
-        {
-            IsDrained = storage.IsDrained,
-            NeedsAllToBootstrap = options.NeedsAllToBootstrap,
-        };
+        var rules = new ElectionRules(self, options.Failover, timeout, random) { IsDrained = storage.IsDrained };
         Func<string, int>? priorityOf =
             options.Failover == FailoverMode.Manual
                 ? null
@@ -210,13 +206,14 @@ internal sealed partial class RaftCore : IAsyncDisposable
         // Members.
         Callers = new CallerMembership(configurations, log, progress);
         Forks = new ForkDetector(options, Callers, ReportMembers, linkTo, time);
-        Clones = new CloneGate(self, peers, Callers, Forks, new(options, Callers, Forks, linkTo, time, logger), stop);
+        Edits = new MemberEdits(options, Callers, peers, Forks);
+        Clones = new CloneGate(self, peers, Callers, Forks, new(options, Callers, Forks, Edits, linkTo, time, logger));
+        OldCopies = new OldCopyDetector(options, Callers, Forks, stop, time);
         Claim = new NameClaim(options, Callers, Forks, RollbackDetector, linkTo, stop, time, logger);
         ConfigurationWatch = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
         var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin)
         {
             ReplaceAfter = options.ReplaceDeadVotersAfter,
-            StrictRemoval = options.StrictRemoval,
         };
         _replacements = new ReplacementReports(membershipRules, options, logger);
         Membership = new MembershipChanges(
@@ -343,7 +340,11 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     public ForkDetector Forks { get; }
 
+    public MemberEdits Edits { get; }
+
     public CloneGate Clones { get; }
+
+    public OldCopyDetector OldCopies { get; }
 
     public NameClaim Claim { get; }
 

@@ -33,8 +33,8 @@ internal sealed record AddressClaim(ProcessStamp Caller, MembersReport Claimed, 
     public bool IsConfirmedBy(ProcessStamp? responder) => responder == Caller;
 
     /// <summary>
-    /// The operator's options may be outdated, so they never overrule a member that has a leader. They count only for a
-    /// committed change, or clones would come together through their own options.
+    /// Options that the operator has not just edited may be outdated. So they never overrule a member that has a
+    /// leader, and count only for a committed change.
     /// </summary>
     public bool MayRelyOnOptions(bool findsLeader) =>
         !findsLeader && Claimed.Index > OwnIndex && Claimed.Members.Contains(Caller.AddressHash);

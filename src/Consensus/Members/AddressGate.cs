@@ -5,10 +5,9 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
-/// Enforces <see cref="ConsensusOptions.StrictAddresses"/>: a caller with an unknown name or address is served only if
-/// a member at its known address confirms it, or the operator's options do. So no original is the first to follow a
-/// clone, and a timeout means a rejection. Outgoing connections go only to known addresses, and need no such check.
-/// Without the option, such a caller is served with a warning.
+/// Serves a caller with an unknown name or address only if a member at its known address confirms it, or the operator's
+/// options do. So no original is the first to follow a clone, and a timeout means a rejection. Outgoing connections go
+/// only to known addresses and to <see cref="MemberEdits"/>, and need no such check.
 /// </summary>
 /// <remarks>
 /// The caller's own log can't prove a move or an addition: isolated clones can commit exactly the same entries.
@@ -17,6 +16,7 @@ internal sealed partial class AddressGate(
     ConsensusOptions options,
     CallerMembership members,
     ForkDetector forks,
+    MemberEdits edits,
     Func<Member, IPeerLink> linkTo,
     TimeProvider time,
     ILogger logger
@@ -37,15 +37,12 @@ internal sealed partial class AddressGate(
     private Task<MembersReport?[]>? _joinReports;
     private long _joinAskedAt;
 
-    /// <summary>Why the option keeps a node without a leader waiting, and the remedy; null if it does not.</summary>
+    /// <summary>Why this rule keeps a node without a leader waiting, and the remedy; null if it does not.</summary>
     public string? Problem
     {
         get
         {
-            var isMoving =
-                options.StrictAddresses
-                && members.Find(options.Self.Id) is { } listed
-                && listed.Peer != options.Self.Peer;
+            var isMoving = members.Find(options.Self.Id) is { } listed && listed.Peer != options.Self.Peer;
             if (isMoving && time.GetElapsedTime(_startedAt) >= _reportAfter)
             {
                 return $"no leader has accepted this node's new address. {ExclusionMessages.AllowMove}";
@@ -91,18 +88,7 @@ internal sealed partial class AddressGate(
             return null;
         }
 
-        if (!options.StrictAddresses)
-        {
-            // Asking the members would delay the caller, and they may have followed the same clone.
-            if (!mayBeReplica && _acceptedAt.TryAdd(key, own.Index))
-            {
-                LogUnconfirmed(logger, name);
-            }
-
-            return null;
-        }
-
-        if (await IsConfirmedAsync(address, own.HasLeader))
+        if (await IsConfirmedAsync(address, own))
         {
             _acceptedAt[key] = own.Index;
             return null;
@@ -113,8 +99,9 @@ internal sealed partial class AddressGate(
     }
 
     /// <summary>Asks the known members, and then consults the operator's options.</summary>
-    private async Task<bool> IsConfirmedAsync(AddressClaim address, bool findsLeader)
+    private async Task<bool> IsConfirmedAsync(AddressClaim address, MembersReport own)
     {
+        var findsLeader = false;
         var others = members.Current.Members.Where(one => !one.IsReplica && one.Id != options.Self.Id);
         await foreach (var response in Task.WhenEach(others.Select(one => AskAsync(one.Member))))
         {
@@ -127,9 +114,16 @@ internal sealed partial class AddressGate(
             findsLeader |= report is { HasLeader: true };
         }
 
-        return address.MayRelyOnOptions(findsLeader)
+        // This node's own leader is no objection: it may be the caller, which has yet to commit its move.
+        if (!findsLeader && edits.Confirm(address.Caller))
+        {
+            return true;
+        }
+
+        // A node that has lost its disk replays old lists of members, which are more outdated than its option.
+        return address.MayRelyOnOptions(findsLeader || own.HasLeader)
             && (
-                options.SpecifiedAddresses.Any(address.Caller.Advertises)
+                (own.HasLostDisk && options.SpecifiedAddresses.Any(address.Caller.Advertises))
                 || Array.Exists(await AskAtJoinAsync(), address.IsConfirmedBy)
             );
     }
@@ -186,15 +180,6 @@ internal sealed partial class AddressGate(
 
     [LoggerMessage(1342, LogLevel.Warning, "{Reason}")]
     private static partial void LogRejection(ILogger logger, string reason);
-
-    [LoggerMessage(
-        1343,
-        LogLevel.Warning,
-        "accepting {Caller} at an address that this node does not know. That is expected if you added or moved it. "
-            + "Otherwise it may be a clone, which can overwrite this node's newer writes: stop it. "
-            + "--strict-addresses prevents this (docs/operate/members.md)"
-    )]
-    private static partial void LogUnconfirmed(ILogger logger, string caller);
 
     /// <summary>A series of rejections under one configuration of this node, and its latest caller.</summary>
     private sealed record Rejections(string Caller, long OwnIndex, long FirstAt, long LastAt, bool IsLasting);

@@ -23,8 +23,7 @@ internal sealed class CloneGate(
     PeerTable peers,
     CallerMembership callers,
     ForkDetector forks,
-    AddressGate addresses,
-    Action<int, string> stop
+    AddressGate addresses
 )
 {
     // The caller that a probe has cleared. That holds until the link reaches another process.
@@ -45,13 +44,6 @@ internal sealed class CloneGate(
         CancellationToken token
     )
     {
-        if (peers.Find(name) is null && ShowsOldCopy(claim))
-        {
-            var message = ExclusionMessages.OldCopy(self, name);
-            stop(ExitCode.Corrupt, message);
-            return new(message, IsFinal: false);
-        }
-
         // Such a caller sends no requests, as when a moved node introduces itself.
         var isHandshakeOnly = channel == PeerChannel.Timing;
 
@@ -95,19 +87,6 @@ internal sealed class CloneGate(
             ? new(ProbeAsync(peer, caller, knownIndex, isHandshakeOnly).WaitAsync(token))
             : default;
     }
-
-    /// <summary>
-    /// Whether a working cluster has this node, at its addresses, in a configuration that its log lacks. No change can
-    /// be committed without the only voter, so its directory is an old copy. No survey can tell, as it would ask itself.
-    /// </summary>
-    private bool ShowsOldCopy(MembersReport claim) =>
-        claim.HasLeader
-        && forks.Own is { Newest: { } newest } own
-        && claim.Index > newest.Index
-        && !claim.Displaces(own)
-        && callers.Current.Voters.ToList() is [var only]
-        && only.Id == self
-        && claim.Lists(only.Member);
 
     // The probe outlives a caller that gives up, so that its next attempt finds the result.
     private async Task<CloneRejection?> ProbeAsync(

@@ -1,8 +1,13 @@
+using System.Net.Sockets;
+using RaftCluster.Shared;
+
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <content>Gets current facts about the members, and has the rules decide on them.</content>
 internal sealed partial class MembershipChanges
 {
+    private static readonly TimeSpan _connectTimeout = TimeSpan.FromSeconds(1);
+
     /// <summary>What may still turn a rejection into an acceptance.</summary>
     private enum WaitFor
     {
@@ -37,10 +42,27 @@ internal sealed partial class MembershipChanges
         {
             Found = found,
             IsUrlDead =
-                moved.Url != old.Url
-                && found[moved]?.Contradicts(moved) == true
-                && !await _replicas.IsListening(new PeerAddress(moved.Url.IdnHost, moved.Url.Port)),
+                moved.Url != old.Url && found[moved]?.Contradicts(moved) == true && !await IsListeningAsync(moved.Url),
         };
+    }
+
+    private static async Task<bool> IsListeningAsync(Uri url)
+    {
+        using var timeout = new CancellationTokenSource(_connectTimeout);
+        try
+        {
+            await using var connection = await HappyEyeballs.ConnectAsync(
+                HostResolver.Members,
+                url.IdnHost,
+                url.Port,
+                timeout.Token
+            );
+            return true;
+        }
+        catch (Exception absent) when (absent is SocketException or OperationCanceledException)
+        {
+            return false;
+        }
     }
 
     private static string? UrlWarning(MemberChange change) =>

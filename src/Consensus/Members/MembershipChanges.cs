@@ -89,15 +89,19 @@ internal sealed partial class MembershipChanges(
     public async ValueTask<MembershipResponse> ChangeAsync(MemberChange change, CancellationToken cancellation)
     {
         var response = await AttemptAsync(change, cancellation);
-        return
-            change is MemberChange.Remove
-            && response
-                is MembershipResponse.Rejected
-                {
-                    Reason: MembershipRejection.WouldLoseQuorum or MembershipRejection.NobodyToLead
-                } final
-            ? await _replicas.AbandonRemovalAsync(change.Id, final, View)
-            : response;
+        if (change is not MemberChange.Remove || response is not MembershipResponse.Rejected rejected)
+        {
+            return response;
+        }
+
+        return rejected.Reason is MembershipRejection.WouldLoseQuorum or MembershipRejection.NobodyToLead
+            ? await _replicas.AbandonRemovalAsync(change.Id, rejected, View)
+            : rejected with
+            {
+                HasBegun =
+                    rejected.Reason is MembershipRejection.ChangeInProgress
+                    && (rejected.HasBegun || Replicas?.IsLeaving(change.Id) == true),
+            };
     }
 
     public void OnElected() => Volatile.Write(ref _ledSince, time.GetTimestamp());
@@ -133,8 +137,9 @@ internal sealed partial class MembershipChanges(
             var verdict = await _replicas.WaitUntilReadyAsync(change, next, () => View, cancellation);
             if (verdict.Rejection is { } rejection)
             {
-                // If this node lost the leadership while it waited, the caller must ask the new leader instead.
-                return LeadsIn(term) ? rejection : new MembershipResponse.NotLeader();
+                // If this node lost the leadership while it waited, the caller must ask the new leader instead. But
+                // that response would say that nothing was done.
+                return LeadsIn(term) || rejection.HasBegun ? rejection : new MembershipResponse.NotLeader();
             }
 
             if (await TestRemainingDisksAsync(change, next, cancellation) is { } unsafeChange)

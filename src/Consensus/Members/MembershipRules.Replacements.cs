@@ -15,9 +15,6 @@ internal sealed partial class MembershipRules
     /// <inheritdoc cref="ConsensusOptions.ReplaceDeadVotersAfter"/>
     public TimeSpan? ReplaceAfter { get; init; }
 
-    /// <inheritdoc cref="ConsensusOptions.StrictRemoval"/>
-    public bool StrictRemoval { get; init; }
-
     /// <summary>Whether a learner gets a vote only in a dead voter's place.</summary>
     public bool IsSpare(MembershipView view, ConfiguredMember member)
     {

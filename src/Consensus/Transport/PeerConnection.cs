@@ -339,9 +339,12 @@ internal sealed partial class PeerConnection(
     }
 
     private async ValueTask<string?> CheckWelcomeAsync(Frame.WelcomeBody welcome) =>
-        await identity.IsFork(welcome.Members)
-            ? ExclusionMessages.Forked(identity.NodeId, to.Id)
-            : identity.CheckExposure(to.Id, welcome.HistorySpan, welcome.Members);
+        identity.CheckOldCopy(to.Id, welcome.Process, welcome.Members)
+        ?? (
+            await identity.IsFork(welcome.Members)
+                ? ExclusionMessages.Forked(identity.NodeId, to.Id)
+                : identity.CheckExposure(to.Id, welcome.HistorySpan, welcome.Members)
+        );
 
     private Frame.HelloBody CreateHello(PeerChannel purpose) =>
         new(

@@ -47,6 +47,8 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// </summary>
     public PeerHost? Alternative { private get; init; }
 
+    public Func<bool> MayUseAlternative { private get; init; } = static () => true;
+
     /// <summary>Connects in place of a socket; null except in a simulation.</summary>
     public Func<CancellationToken, Task<IPeerSocket>>? Simulated { get; init; }
 
@@ -91,7 +93,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// </exception>
     public async ValueTask<Socket> ConnectAsync(CancellationToken token)
     {
-        if (Alternative is not { } alternative || _isConfiguredAddressConfirmed)
+        if (Alternative is not { } alternative || _isConfiguredAddressConfirmed || !MayUseAlternative())
         {
             return await ConnectToOwnAddressAsync(token);
         }

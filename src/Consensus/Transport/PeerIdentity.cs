@@ -24,6 +24,12 @@ internal readonly record struct PeerIdentity(
     /// <summary>Returns why this node would expose the data of the named node; null if it would not.</summary>
     public Func<string, HistorySpan, MembersReport?, string?> CheckExposure { get; init; } = static (_, _, _) => null;
 
+    /// <summary>Returns why the named node's report shows this node's directory to be an old copy, or null.</summary>
+    public Func<string, ProcessStamp, MembersReport?, string?> CheckOldCopy { get; init; } = static (_, _, _) => null;
+
+    /// <summary>Whether links may still try the addresses of <see cref="ConsensusOptions.EditedMembers"/>.</summary>
+    public Func<bool> MayDialEdits { get; init; } = static () => false;
+
     /// <summary>Whether a node with that report seems to belong to a copy of this cluster.</summary>
     public Func<MembersReport?, ValueTask<bool>> IsFork { get; init; } = static _ => default;
 

@@ -50,12 +50,14 @@ internal sealed class PeerLink : IPeerLink
         {
             Peer = options.Route(to),
         };
+        var edited = options.EditedMembers.FirstOrDefault(member => member.Id == to.Id)?.Peer;
         var host = _host = new PeerHost(to.Peer, options.Resolve, TimeProvider.System)
         {
             Alternative =
-                !options.StrictAddresses && options.AlternativeAddress(to.Id) is { } other && other != to.Peer
+                edited is { } other && other != to.Peer
                     ? new PeerHost(other, options.Resolve, TimeProvider.System)
                     : null,
+            MayUseAlternative = identity.MayDialEdits,
             Simulated = options.SimulatedNetwork is { } connect ? token => connect(to.Peer, token) : null,
         };
 

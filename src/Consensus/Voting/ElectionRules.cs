@@ -21,7 +21,7 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// The pre-vote has two special forms, which first wait for every voter's response:
 /// <code>
 /// Roll call   Right after its start, rank 0 polls without waiting for the timeout. One voter can veto that.
-/// Bootstrap   A node whose folder was empty (Disk is New) founds a cluster, unless a voter says that one exists.
+/// Bootstrap   A node whose folder was empty (Disk is New) founds a cluster only if every voter agrees.
 /// </code>
 /// In the view, <c>LastContactAt</c> is when a leader was last heard. Polls and clearances keep a copy of it: if the
 /// view's value differs, a leader was heard since. <c>Floor</c> is the minimum log and term that a candidate needs, by
@@ -77,9 +77,6 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
 
     /// <summary>Whether the node is stopping, so that its priority must not bring the leadership back.</summary>
     public bool IsStopping { get; set; }
-
-    /// <summary>Whether a new cluster bootstraps only when every voter reports that it has no entries.</summary>
-    public bool NeedsAllToBootstrap { get; init; }
 
     public bool IsCampaignRequested { get; set; }
 
@@ -373,35 +370,18 @@ internal sealed partial class ElectionRules(string self, FailoverMode mode, Time
 
     private Poll NewPreVote(PollKind kind, VoteRequest request, in NodeView view, TimeSpan now)
     {
+        // A voter that does not respond may be the one that has the cluster's data.
         var isBootstrap = view.Disk == DiskState.New;
-        var needsAll = NeedsAllToBootstrap && isBootstrap;
-        var neededVotes = needsAll ? view.Voters.Length : (view.Voters.Length / 2) + 1;
+        var neededVotes = isBootstrap ? view.Voters.Length : (view.Voters.Length / 2) + 1;
         return new Poll(kind, request, self, OthersIn(view), neededVotes)
         {
             LastContactAt = view.LastContactAt,
             IsBootstrap = isBootstrap,
             Deadline = now + PollDuration,
-            WaitsForAllUntil = EndOfVetoPeriod(kind, isBootstrap, now),
+            // Times count from the node's start, so this is the end of its first election timeout.
+            WaitsForAllUntil = kind == PollKind.RollCall ? timeout : TimeSpan.Zero,
         };
     }
-
-    /// <summary>
-    /// Until when a poll waits for missing responses although it has a majority. In a roll call or a bootstrap, one
-    /// rejection shows that there is a leader or a cluster already. Other polls don't wait, and get zero.
-    /// </summary>
-    private TimeSpan EndOfVetoPeriod(PollKind kind, bool isBootstrap, TimeSpan now) =>
-        kind switch
-        {
-            // An operator's request would time out during a long wait, and the connections are open by then.
-            PollKind.PreVote when isBootstrap && IsCampaignRequested => now + (_slot * 2),
-
-            // Give a voter that has the cluster's entries the time to say so, even if it is distant or slow.
-            PollKind.RollCall or PollKind.PreVote when isBootstrap => now + PollDuration,
-
-            // Times count from the node's start, so this is the end of its first election timeout.
-            PollKind.RollCall => timeout,
-            _ => TimeSpan.Zero,
-        };
 
     private bool MayCampaign(in NodeView view, TimeSpan now)
     {

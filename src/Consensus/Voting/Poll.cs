@@ -54,10 +54,7 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     /// </summary>
     public TimeSpan? LastContactAt { get; init; }
 
-    /// <summary>
-    /// Whether the candidate has an empty folder and wants to bootstrap a cluster. A voter rejects that only if the
-    /// cluster already exists, so one rejection ends the poll.
-    /// </summary>
+    /// <summary>Whether the candidate has an empty folder, and wants to bootstrap a cluster.</summary>
     public bool IsBootstrap { get; init; }
 
     /// <summary>
@@ -107,7 +104,8 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
         var yes = Votes.Length;
         var missing = others.Length - _ballots.Count;
         var waitsForAll = now < WaitsForAllUntil;
-        if (yes + missing < majority || IsVetoed(waitsForAll))
+        var isVetoed = waitsForAll && _ballots.Values.Any(ballot => ballot != Ballot.Yes);
+        if (yes + missing < majority || isVetoed)
         {
             return false;
         }
@@ -122,17 +120,6 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
 
     private bool HasReached(string voter) =>
         _ballots.TryGetValue(voter, out var ballot) && ballot != Ballot.Unreachable;
-
-    // A roll call fails on any response but yes, while it waits for all voters. A bootstrap fails on any rejection.
-    private bool IsVetoed(bool waitsForAll)
-    {
-        if (kind == PollKind.RollCall && waitsForAll)
-        {
-            return _ballots.Values.Any(ballot => ballot != Ballot.Yes);
-        }
-
-        return IsBootstrap && HasRejection;
-    }
 
     private static string Describe(Ballot ballot) =>
         ballot switch

@@ -18,12 +18,8 @@ internal static class ClusterSearch
     /// member may have been removed or lost its disk, or the cluster may have been restored under another id.
     /// </summary>
     /// <remarks>
-    /// A node that does not respond may be the one with the data. So "no cluster" is concluded only when enough nodes
-    /// have responded without showing one. All other members are always enough. Short of that:
-    /// - By default, the nodes at <c>--join</c> are enough. An address may never respond, as with a load balancer that
-    ///   has no ready node. If it is this node's own, no response is needed.
-    /// - With an explicit <c>--first-start majority</c>, no response is needed.
-    /// - With <c>--first-start all</c>, nothing less is enough.
+    /// A node that does not respond may be the one with the data. So "no cluster" is concluded only when all other
+    /// members have responded without showing one.
     /// </remarks>
     /// <returns>The URL through which it can be joined; null if there is no cluster.</returns>
     /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
@@ -37,7 +33,6 @@ internal static class ClusterSearch
         using var client = new MembersClient(options.Security, known: static () => []);
         // The other members wait for this node's response in the same way.
         using var statusServer = new JoinStatusServer(options, time);
-        var isFirstStartSpecified = options.SpecifiedValues.Any(option => option.Name == "first-start");
         var others = options.Members.Where(member => member.Id != options.Node).ToList();
         // The --join address may be this node or be down, so query the other members too.
         var urls = options.Join.Union(others.Select(member => member.Url)).ToList();
@@ -54,17 +49,12 @@ internal static class ClusterSearch
             bool HasResponded(Uri url) => replies[urls.IndexOf(url)] is MembersReply.Retryable { ByNode: true };
             var silent = others.Where(member => !HasResponded(member.Url));
             var names = string.Join(", ", silent.Select(member => member.Id));
-            var mayIgnoreSilent =
-                options.FirstStart == FirstStart.Majority
-                && (isFirstStartSpecified || options.Join.Remove(options.Http).All(HasResponded));
-            if (mayIgnoreSilent || names.Length == 0)
+            if (names.Length == 0)
             {
                 return null;
             }
 
-            var why =
-                $"no cluster responds, and a new one needs a response from {names}, which may have the data. "
-                + "With --first-start majority it starts without them";
+            var why = $"no cluster responds, and a new one needs a response from {names}, which may have the data";
             await statusServer.ReportAsync(why, log);
             await Task.Delay(_pause, time, stop);
         }

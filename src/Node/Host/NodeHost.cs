@@ -103,6 +103,7 @@ internal sealed partial class NodeHost(
                 return listenFault;
             }
 
+            options = options with { EditedMembers = LastMembers.FindEdits(options, StartChecks.MembersOf(storage)) };
             await using var space = new NodeSpace(
                 options.Node,
                 options.Data,
@@ -202,6 +203,7 @@ internal sealed partial class NodeHost(
                 connections.Peers,
                 options.Security.Certificates?.ForPeers
             );
+            await consensus.Core.OldCopies.ListenAsync(stop.Token);
             await using var watch = options.Security.Certificates?.StartWatching();
             var history = new History(options.ClusterId, folder.Identity.Epoch);
             using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock)
@@ -269,7 +271,14 @@ internal sealed partial class NodeHost(
             );
             LogMemory(log, plan.Heap / BytesPerMiB, plan.Requests / BytesPerMiB);
             var forks = consensus.Core.Forks;
-            await using var announcer = AddressAnnouncer.Start(options, consensus, forks.FollowsCopyAsync, time, log);
+            await using var announcer = AddressAnnouncer.Start(
+                options,
+                consensus,
+                forks.FollowsCopyAsync,
+                afterMove: token => LastMembers.RecordAsync(options, consensus.Core.Edits, time, token),
+                time,
+                log
+            );
             var watchdog = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
 
             // Serve until a stop is requested, or the cluster removes this node.
@@ -443,8 +452,8 @@ internal sealed partial class NodeHost(
             Self = options.Self,
             Members = options.Members,
             ClusterId = options.ClusterId,
-            AlternativeAddress = id => options.SpecifiedAddresses.FirstOrDefault(member => member.Id == id)?.Peer,
             SpecifiedAddresses = options.SpecifiedAddresses,
+            EditedMembers = options.EditedMembers,
             Protection = options.Security.Certificates,
             Authentication = options.Authentication,
             ElectionTimeout = options.ElectionTimeout,
@@ -452,9 +461,6 @@ internal sealed partial class NodeHost(
             Failover = options.Failover,
             ForgetReplicasAfter = options.ForgetReplicas,
             ReplaceDeadVotersAfter = options.ReplaceDeadVoters,
-            NeedsAllToBootstrap = options.FirstStart != FirstStart.Majority,
-            StrictRemoval = options.StrictRemoval,
-            StrictAddresses = options.StrictAddresses,
             UniqueIds = options.UniqueIds,
             MaximumClockSkew = options.MaxClockSkew,
             SnapshotBytes = options.SnapshotLog,

@@ -102,15 +102,14 @@ internal static partial class NodeProcess
             {
                 WarnIfOpenToOthers(folder, log);
 
+                var discardsData = options.Rebuild && !folder.IsNew;
                 fault = await ClaimAsync(options, folder, wasRemoved, stop, log, time);
                 var wasStoppedWhileJoining = folder.IsNew || (wasRemoved && stop.Token.IsCancellationRequested);
                 if (fault is null && !wasStoppedWhileJoining)
                 {
+                    var claimed = StartChecks.WithIdentity(options, folder.Identity) with { Data = folder.Pinned.Path };
                     var host = new NodeHost(
-                        StartChecks.WithIdentity(options, folder.Identity) with
-                        {
-                            Data = folder.Pinned.Path,
-                        },
+                        claimed,
                         folder,
                         backupStore,
                         diagnosis,
@@ -120,7 +119,10 @@ internal static partial class NodeProcess
                         log,
                         time
                     );
-                    fault = await RunHostAsync(host, options, folder, time);
+                    if (!discardsData || await RebuildGuard.WaitAsync(claimed, folder, time, log, stop.Token))
+                    {
+                        fault = await RunHostAsync(host, options, folder, time);
+                    }
                 }
             }
         }

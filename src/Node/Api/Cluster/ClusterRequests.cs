@@ -68,10 +68,6 @@ internal static class ClusterRequests
     private static Result.MembersListed? List(NodeServices node) =>
         node.Consensus.StateVersion < EntryFormats.Floor ? null : new(Members(node), IsAdded: false);
 
-    /// <summary>
-    /// The result of a change. Its outcome is about the list of members alone: a removal that waits for partitions to
-    /// move is "not applied", because only then do clients repeat it.
-    /// </summary>
     private static Result ResultOf(NodeServices node, MemberChange change, MembershipResponse response)
     {
         switch (response)
@@ -87,6 +83,8 @@ internal static class ClusterRequests
                     ProblemOf(response) with
                     {
                         Detail = $"{waiting.Detail}; {change.Id} was not removed",
+                        // Its partitions keep moving, whether or not the caller retries.
+                        Outcome = waiting.HasBegun ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
                     }
                 );
             case MembershipResponse.Rejected { Reason: MembershipRejection.TooManyMembers }

@@ -17,10 +17,12 @@ internal static partial class AddressAnnouncer
     private static readonly TimeSpan _identifyTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Starts the announcement, which ends at once if the addresses are unchanged.</summary>
+    /// <param name="afterMove">Runs once the membership has this node's addresses.</param>
     public static IAsyncDisposable Start(
         NodeOptions options,
         IClusterStatus consensus,
         Func<Member, Task<bool>> followsCopy,
+        Func<CancellationToken, Task> afterMove,
         TimeProvider time,
         ILogger log
     ) =>
@@ -30,6 +32,7 @@ internal static partial class AddressAnnouncer
             async stop =>
             {
                 await RunAsync(options, consensus, followsCopy, time, log, stop);
+                await afterMove(stop);
                 await InitialPriority.SetAsync(options, consensus, time, log, stop);
                 await AnnounceZoneAsync(options, consensus, time, stop);
             }
@@ -79,8 +82,7 @@ internal static partial class AddressAnnouncer
                 if (why != lastReason)
                 {
                     lastReason = why;
-                    var advice = options.StrictAddresses ? $". {ExclusionMessages.AllowMove}" : "";
-                    LogNotYet(log, options.Node, why + advice);
+                    LogNotYet(log, options.Node, $"{why}. {ExclusionMessages.AllowMove}");
                 }
             }
 
@@ -88,7 +90,7 @@ internal static partial class AddressAnnouncer
         }
     }
 
-    /// <summary>The members to tell: the known ones, and then those at <c>--join</c>, as all may have moved.</summary>
+    /// <summary>The members to tell: the known ones, and then those that the options name, as all may have moved.</summary>
     private static async IAsyncEnumerable<Member> FindMembersAsync(
         NodeOptions options,
         IClusterStatus consensus,
@@ -101,7 +103,7 @@ internal static partial class AddressAnnouncer
             yield return member;
         }
 
-        foreach (var url in options.Join.Remove(options.Http))
+        foreach (var url in options.Join.Union(options.EditedMembers.Select(one => one.Url)).Except([options.Http]))
         {
             if (
                 await client.IdentifyAsync(url, options.ClusterId, _identifyTimeout) is { } found

@@ -21,7 +21,7 @@ internal sealed record ClusterBody(
     [Described("Why this node can't connect to the leader although it receives its messages; null when it can.")]
     [property: JsonIgnore(Condition = Never)]
         string? LeaderUnreachable,
-    [Described("Why --strict-addresses leaves this node without a leader, and the remedy; absent when it does not.")]
+    [Described("Why an unconfirmed address leaves this node without a leader, and the remedy; otherwise absent.")]
         string? AddressProblem,
     long Term,
     [Described("The first entry in this node's log; earlier entries were applied and truncated.")] long FirstIndex,

@@ -143,6 +143,8 @@ internal sealed class Health(
             { Leader: { } leader } => status.LeaderUnreachable ?? WhyNotForward(leader.Id),
             _ when consensus.Withdrawn.IsCancellationRequested =>
                 "this node follows no leader while its disk is stalled",
+            { IsNew: true, LastIndex: 0, Configuration: 0, AddressProblem: null } =>
+                "no leader is known, and a new cluster starts only when all its voters are running",
             _ => status.AddressProblem ?? "no leader is known",
         };
 

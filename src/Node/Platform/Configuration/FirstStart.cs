@@ -3,9 +3,6 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <summary>When nodes with empty data directories bootstrap a new cluster.</summary>
 public enum FirstStart
 {
-    /// <summary>When a majority of the initial members is running and empty.</summary>
-    Majority,
-
     /// <summary>When all initial members are running and empty.</summary>
     All,
 

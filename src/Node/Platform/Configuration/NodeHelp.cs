@@ -38,8 +38,7 @@ internal static class NodeHelp
     [
         (
             "Which cluster it belongs to",
-            "first-start strict-removal strict-addresses promote replace-dead-voters replica forget-replicas cluster "
-                + "cluster-id"
+            "first-start promote replace-dead-voters replica forget-replicas cluster cluster-id"
         ),
         ("Who may connect", "tls- join-token-file insecure"),
         ("Who leads", "election-timeout heartbeat-interval failover priority max-clock-skew accept-history-time"),

@@ -51,17 +51,10 @@ public sealed partial record NodeOptions
     [ChoiceOption(
         "first-start",
         "WHO",
-        "majority all never",
-        "how many of --members must be running with empty directories to bootstrap a cluster: majority or all; "
-            + "never forbids bootstrapping"
+        "all never",
+        "all: bootstrap a new cluster once all of --members run with empty directories; never: only join one"
     )]
     public FirstStart FirstStart { get; init; }
-
-    [SwitchOption("strict-removal", "require --dead to remove an unreachable member that may have leaderless rows")]
-    public bool StrictRemoval { get; init; }
-
-    [SwitchOption("strict-addresses", "reject a node with an unknown address until a known member confirms it")]
-    public bool StrictAddresses { get; init; }
 
     [ChoiceOption("promote", "WAY", "auto manual never", "how a joining node becomes a voter: auto, manual or never")]
     public Promotion Promote { get; init; } = Promotion.Auto;

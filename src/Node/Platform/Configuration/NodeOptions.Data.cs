@@ -75,7 +75,7 @@ public sealed partial record NodeOptions
     )]
     public long? DiskReserve { get; init; }
 
-    [SwitchOption("rebuild", "quarantine this node's rows and log, and rebuild them from the other nodes")]
+    [SwitchOption("rebuild", "once the other voters work without this node, discard its data and rebuild it from them")]
     public bool Rebuild { get; init; }
 
     [TimeOption(

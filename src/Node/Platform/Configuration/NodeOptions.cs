@@ -53,6 +53,9 @@ public sealed partial record NodeOptions
     /// <summary>The members and their addresses as specified at this start; empty if none were.</summary>
     public ImmutableArray<Member> SpecifiedAddresses { get; init; } = [];
 
+    /// <summary>The entries of <c>--members</c> that have changed since the node's last start with a leader.</summary>
+    internal ImmutableArray<Member> EditedMembers { get; init; } = [];
+
     /// <summary>Which options were specified. The others are taken from the data folder, if it has them.</summary>
     public SpecifiedOptions Specified { get; init; } = SpecifiedOptions.All;
 

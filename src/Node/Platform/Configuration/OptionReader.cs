@@ -377,7 +377,11 @@ public sealed partial class OptionReader
         // Each accepted word stands for the name of an enum member, or for true or false.
         if (option.ValueOf(text) is not { } name)
         {
-            AddError(option.Name, $"'{text}' is not one of {string.Join(", ", option.Words)}");
+            var advice =
+                option.Name == "first-start" && text.Equals("majority", StringComparison.OrdinalIgnoreCase)
+                    ? ": a new cluster needs all its voters, so remove the option, and start them all"
+                    : "";
+            AddError(option.Name, $"'{text}' is not one of {string.Join(", ", option.Words)}{advice}");
             return null;
         }
 

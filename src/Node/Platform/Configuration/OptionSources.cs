@@ -25,8 +25,7 @@ internal sealed class OptionSources
     /// limit on work admits the 1,000 events that Kubernetes puts on one lease, even with the longest names.
     /// </summary>
     private const string ProductionProfile =
-        "--first-start=all --max-write-work=5000 --protect-columns --strict-addresses --strict-homes --strict-removal "
-        + "--strict-takeover --unique-ids";
+        "--max-write-work=5000 --protect-columns --strict-homes " + "--strict-takeover --unique-ids";
 
     private readonly Dictionary<string, SpecifiedValue> _specified = [];
     private readonly List<string> _errors;

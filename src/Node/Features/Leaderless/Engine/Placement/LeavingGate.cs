@@ -11,9 +11,7 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// must hand off all its rows. A dead one may go if half of each partition's owners remain.
 /// </summary>
 /// <remarks>
-/// The caller is <c>ReplicaGate</c>, in the consensus layer, which decides whether the member is alive or dead. A
-/// silent member normally counts as dead after a few seconds. But one that is marked as leaving does not, because it
-/// may just be restarting with rows that it has yet to hand off. Only an operator can then declare it dead.
+/// The caller is <c>ReplicaGate</c>, in the consensus layer, which decides whether the member is alive or dead.
 /// </remarks>
 internal sealed class LeavingGate(
     LeaderlessServices services,
@@ -108,10 +106,11 @@ internal sealed class LeavingGate(
     {
         // The reason to report if the caller times out. Each step below updates it.
         var why = $"{node} does not respond";
+        var hasBegun = false;
         try
         {
-            // It may have died a moment ago. Once it is marked as leaving, it no longer counts as dead until an
-            // operator says so. So first check that it responds, by asking for its disk id, which needs no table.
+            // A member that is down can move no partition, and must keep its weight. So first check that it responds,
+            // by asking for its disk id, which needs no table.
             ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Disk, ReplicaRequest.NoTable)];
             var responses = await server.RequestAsync(node, probe, cancellation, PeerChannel.CopyReads);
             if (responses is null)
@@ -122,6 +121,7 @@ internal sealed class LeavingGate(
             // Commit the weight 0, and wake the loop that runs PartitionMover, which then moves the member's partitions
             // away. Poll until it has no rows left.
             why = $"{node} is about to hand its partitions over, so retry";
+            hasBegun = true;
             await services.Layouts.Rows.ChangeSettingsAsync(latest => MarkLeaving(latest, node), cancellation);
             wakeMaintenance();
             var started = services.Time.GetTimestamp();
@@ -145,7 +145,10 @@ internal sealed class LeavingGate(
         return new RemovalWait(
             string.Join("; ", [why, .. diskMonitor.Obstacles().Select(obstacle => obstacle.Why)]),
             IsFinal: false
-        );
+        )
+        {
+            HasBegun = hasBegun,
+        };
     }
 
     /// <summary>A dead member can hand nothing off, so it may either go now (null) or not at all.</summary>
