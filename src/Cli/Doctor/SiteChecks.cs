@@ -5,6 +5,9 @@ namespace RaftCluster.Cli;
 
 internal static class SiteChecks
 {
+    internal const string RemedyForHeldTables =
+        "If a site can't be reached, and none has taken over from this one, run 'raftctl site resume'.";
+
     private const string Check = "sites";
     private const long MaxLagMs = 60_000;
     private const long MaxClockOffsetMs = 1_000;
@@ -50,6 +53,7 @@ internal static class SiteChecks
         findings.AddRange(
             sites.Warnings.Select(static warning => Warning(warning, "See docs/replicate/known-issues.md"))
         );
+        findings.AddRange(OfHeldTables(sites));
         findings.AddRange(sites.Unshared.Select(OfEndedSharing));
         findings.AddRange(
             sites.Failovers.Select(static one => new Finding(
@@ -74,6 +78,23 @@ internal static class SiteChecks
         }
 
         return findings;
+    }
+
+    /// <summary>Reports homes that wait. While all links work, that ends by itself, and is only a note.</summary>
+    internal static IEnumerable<Finding> OfHeldTables(SiteList sites)
+    {
+        if (sites.Held.Count > 0)
+        {
+            var isStuck = sites.Unlinked.Count > 0 || sites.Items.Any(static site => site.Waits is not null);
+            yield return new Finding(
+                isStuck ? Severity.Warning : Severity.Note,
+                Check,
+                Node: null,
+                $"this site writes none of its own rows of {FailoverPlan.Some(sites.Held)} until it has caught up "
+                    + "with the other sites",
+                RemedyForHeldTables
+            );
+        }
     }
 
     /// <summary>What to do when a site does not share a table with this one.</summary>

@@ -111,6 +111,7 @@ internal static class Examples
         ["site check"] = ["raftctl site check eu", "raftctl site check eu --create --ignore token/ops"],
         ["site failover"] = ["raftctl site failover eu --yes", "raftctl site failover eu --force --yes"],
         ["site failback"] = ["raftctl site failback eu --yes"],
+        ["site resume"] = ["raftctl site resume"],
         ["site list"] = ["raftctl site list"],
         ["site name"] = ["raftctl site name eu"],
         ["site remove"] = ["raftctl site remove us"],

@@ -83,6 +83,28 @@ public sealed class SiteCatalog
                 .Comparison!.Round;
     }
 
+    /// <summary>Lets this site write the rows whose home it is, although it can't reach all other sites.</summary>
+    /// <remarks>
+    /// After a restart of all its nodes, a site waits for the others. This ends that wait in all tables, and moves no
+    /// home. If another site has taken over, or has writes that this one has lost, a key can be granted twice.
+    /// </remarks>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">This cluster has no site name.</exception>
+    public async Task ResumeAsync(CancellationToken cancellation = default)
+    {
+        var call = new Call(HttpMethod.Post, $"{Path}/{KeyPath.Encode(await OwnNameAsync(cancellation))}/resume")
+        {
+            Name = "site.resume",
+            PrefersLeader = true,
+            IsRepeatable = true,
+        };
+        var response = await _dispatcher.SendAsync(call, cancellation);
+        if (response.Status is HttpStatusCode.NotFound)
+        {
+            throw new RaftClusterException(response.Failure, endpoint: null);
+        }
+    }
+
     /// <summary>Makes another site a standby, and moves its homes and definitions to this one.</summary>
     /// <remarks>
     /// The call does not wait, and may be repeated. This site serves once <see cref="SiteList.Failovers"/> shows the
@@ -137,7 +159,7 @@ public sealed class SiteCatalog
     /// </param>
     /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">
-    /// The table does not exist, or another site is the current home.
+    /// The table does not exist, another site is the current home, or the new one lacks a lock's guard of the rows.
     /// </exception>
     public Task MoveHomeAsync(
         string table,
@@ -173,19 +195,8 @@ public sealed class SiteCatalog
     /// <exception cref="RaftClusterException">The table is not waiting, or its sums would be counted twice.</exception>
     public async Task JoinAsync(string table, CancellationToken cancellation = default)
     {
-        var localSite =
-            (await ListAsync(cancellation)).Name
-            ?? throw new RaftClusterException(
-                new Problem
-                {
-                    Code = "conflict",
-                    Title = "This cluster is not a site: it has no site name.",
-                    Outcome = Outcome.NotApplied,
-                },
-                endpoint: null
-            );
         var body = JsonSerializer.SerializeToUtf8Bytes(new SiteBody(Join: table), ClientJson.Default.SiteBody);
-        await PutAsync(localSite, body, cancellation);
+        await PutAsync(await OwnNameAsync(cancellation), body, cancellation);
     }
 
     /// <summary>Takes this cluster out of a table's sharing. Every site keeps its rows.</summary>
@@ -225,7 +236,7 @@ public sealed class SiteCatalog
         );
         var shared = tables.Where(table => name != localSite && table.Sites?.Contains(name) == true).ToList();
 
-        // A node with --strict-takeover may reject the move of a home, which must not leave the removal half done.
+        // A node may reject the move of a home, which must not leave the removal half done.
         foreach (var table in shared.Skip(1).Where(table => table.Home?.Values.Contains(name) == true))
         {
             await ChangeAsync(table.Name!, Without, force: true, onlyChecks: true, cancellation);
@@ -319,6 +330,18 @@ public sealed class SiteCatalog
             result = await tables.ReplaceAsync(table, change(found), unchanged, force, cancellation);
         } while (result is DefineResult.Refused && !onlyChecks);
     }
+
+    private async Task<string> OwnNameAsync(CancellationToken cancellation) =>
+        (await ListAsync(cancellation)).Name
+        ?? throw new RaftClusterException(
+            new Problem
+            {
+                Code = "conflict",
+                Title = "This cluster is not a site: it has no site name.",
+                Outcome = Outcome.NotApplied,
+            },
+            endpoint: null
+        );
 
     private async Task PostAsync(string operation, string target, CancellationToken cancellation)
     {

@@ -55,6 +55,16 @@ public sealed record SiteList
     /// <summary>Why clients of shared tables should avoid this site; null if it is fit.</summary>
     public string? Unfit { get; init; }
 
+    /// <summary>
+    /// The tables in which this site writes none of the rows whose home it is, until it has caught up with all other
+    /// sites. <see cref="SiteCatalog.ResumeAsync"/> ends that wait.
+    /// </summary>
+    public IReadOnlyList<string> Held
+    {
+        get => field ?? [];
+        init;
+    }
+
     /// <summary>The other sites, in order of name.</summary>
     public IReadOnlyList<SiteInfo> Items
     {

@@ -2,8 +2,7 @@ namespace RaftCluster.StateMachine.Earlier;
 
 /// <summary>
 /// Which rules apply a log entry, by its format. An entry keeps the rules of its format for good: replicas apply one
-/// log at different times, and must reach the same bytes. All of these are true from <see cref="EntryFormats.Floor"/>
-/// on.
+/// log at different times, and must reach the same bytes. All of these are true for the newest format.
 /// </summary>
 internal readonly struct EntryRules(byte format)
 {
@@ -39,4 +38,7 @@ internal readonly struct EntryRules(byte format)
 
     /// <summary>A marked retry from another site is recognized without a failover.</summary>
     public bool RecognizesMarkedRetries => format >= 10;
+
+    /// <summary>A proxy lease takes only rows of tables that the site of its client's lease shares.</summary>
+    public bool ChecksProxyLeases => format >= 11;
 }

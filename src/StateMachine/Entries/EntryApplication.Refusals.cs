@@ -18,6 +18,11 @@ internal sealed partial class EntryApplication
             return new Outcome.Failed(position.Revision, kind, Operation: -1, reason);
         }
 
+        if (_rules.ChecksProxyLeases && ExpiryLeases.RejectProxyUse(overlay, _shared) is { } why)
+        {
+            return new Outcome.Failed(position.Revision, FailureKind.LeaseAbsent, Operation: -1, why);
+        }
+
         return FindViolation(position, overlay) ?? CheckQuotas(position, overlay);
     }
 

@@ -1,3 +1,5 @@
+using System.Globalization;
+using System.Text;
 using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.StateMachine.Sites;
@@ -48,6 +50,44 @@ public static partial class ExpiryLeases
                 yield return (id, row.Created, expiry);
             }
         }
+    }
+
+    /// <summary>
+    /// Why a transaction may not put a row on a proxy lease; null if it may. The end of a client's lease arrives only
+    /// as deletes of the rows that its site has, so a row of any other table would outlive it.
+    /// </summary>
+    internal static string? RejectProxyUse(Overlay rows, SharedTables shared)
+    {
+        if (shared.LocalSiteName is null)
+        {
+            return null;
+        }
+
+        foreach (var row in rows.Changes)
+        {
+            var id = row.Metadata.Lease;
+            var isOfClientsTable = row.Id.Table[0] != '$';
+            if (
+                id >= FirstProxyId
+                && id != row.Before.Lease
+                && isOfClientsTable
+                && Find(rows, id) is { } lease
+                && StoredExpiry(id, lease) is { IsOnClientLease: true } expiry
+                && !IsSharedWith(shared.Find(row.Id.Table), expiry.LeaseSite)
+            )
+            {
+                return string.Create(
+                    NumberFormatInfo.InvariantInfo,
+                    $"the lease {id} belongs to a site that does not share the table "
+                        + $"{Encoding.UTF8.GetString(row.Id.Table)}: use a lease of this site; nothing changed"
+                );
+            }
+        }
+
+        return null;
+
+        static bool IsSharedWith(SharedTable? table, ulong siteHash) =>
+            table is not null && table.Sites.Any(site => SiteNames.HashOf(site) == siteHash);
     }
 
     /// <summary>Finds or creates this site's lease for an expiry, and extends it to the deadline.</summary>

@@ -79,7 +79,7 @@ internal static class FailoverPlan
         return lines;
     }
 
-    private static string Some(IEnumerable<string> names, bool isCut = false) =>
+    public static string Some(IEnumerable<string> names, bool isCut = false) =>
         names.ToList() switch
         {
             [] => "none",

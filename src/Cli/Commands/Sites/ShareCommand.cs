@@ -269,7 +269,6 @@ internal static class ShareCommand
         await client.Sites.MoveHomeAsync(table, home.Prefix, home.Site, force, context.Cancellation);
         var notices = new SharingNotices(context, client, table);
         await notices.OfUnconfirmedMoveAsync(home.Site);
-        await (force ? Task.CompletedTask : notices.OfGuardsAsync(home.Prefix, home.Site));
         await notices.OfLocalObjectsAsync();
         return ExitCodes.Ok;
     }

@@ -37,30 +37,6 @@ internal sealed class SharingNotices(CommandContext context, RaftClusterClient c
                     + $"'raftctl site check {(await client.Sites.ListAsync(stop)).Name} --create'";
         });
 
-    /// <summary>Names the locks that guard moved rows here. Only a failover moves guards.</summary>
-    public Task OfGuardsAsync(string prefix, string home) =>
-        SayAsync(async () =>
-        {
-            var names = await client
-                .Locks.ListAsync(cancellation: context.Cancellation)
-                .Where(one =>
-                    one.Guard is { } guards
-                    && guards.Any(guard =>
-                        guard.Table == table
-                        && (
-                            guard.Prefix.StartsWith(prefix, StringComparison.Ordinal)
-                            || prefix.StartsWith(guard.Prefix, StringComparison.Ordinal)
-                        )
-                    )
-                )
-                .Select(static one => one.Name)
-                .ToListAsync(context.Cancellation);
-            return names.Count == 0
-                ? null
-                : $"lock guards do not move with the rows: acquire {string.Join(", ", names)} with the same guards "
-                    + $"at {home}";
-        });
-
     /// <summary>Waits briefly until a new home has confirmed its move, because only this site can tell it.</summary>
     public Task OfUnconfirmedMoveAsync(string home) =>
         SayAsync(async () =>

@@ -18,6 +18,7 @@ internal static class SiteCommand
             new SiteCheckCommand(terminal, globals).Create(Site()),
             new SiteFailoverCommand(terminal, globals, Site()).Failover(),
             new SiteFailoverCommand(terminal, globals, Site()).Failback(),
+            Resume(terminal, globals),
             Name(terminal, globals),
             Remove(terminal, globals),
         };
@@ -56,6 +57,28 @@ internal static class SiteCommand
 
                     // JSON output is for programs, which read the state from it and not from the exit code.
                     return context.Json ? ExitCodes.Ok : ExitCodeOf(sites);
+                }
+            )
+        );
+        return command;
+    }
+
+    private static Command Resume(Terminal terminal, GlobalOptions globals)
+    {
+        var command = new Command(
+            "resume",
+            "Lets this site write the rows whose home it is, without waiting for sites that it can't reach.\n"
+                + "A site waits for the others after a restore, or a restart of all its nodes. If another site has "
+                + "taken over, or has writes that this one has lost, a key can be granted twice. No home moves."
+        );
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    await client.Sites.ResumeAsync(context.Cancellation);
+                    return ExitCodes.Ok;
                 }
             )
         );
@@ -199,6 +222,7 @@ internal static class SiteCommand
             .. sites.Unlinked.Select(static name =>
                 $"{name} shares tables, and is not linked: raftctl site add {name} URL"
             ),
+            .. SiteChecks.OfHeldTables(sites).Select(static held => $"{held.What}. {SiteChecks.RemedyForHeldTables}"),
             .. sites.Warnings.Select(static warning => $"warning: {warning}"),
         ];
 

@@ -35,12 +35,13 @@ internal interface ISites
 
     /// <summary>
     /// Waits until a forced definition may take homes from another site. An end of the sharing waits briefly for
-    /// another site's copy.
+    /// another site's copy, and for a response of the table's owner.
     /// </summary>
-    /// <returns>The rejection if a takeover takes too long; otherwise null.</returns>
+    /// <returns>The rejection if that takes too long; otherwise null.</returns>
     ValueTask<Problem?> PrepareSharingAsync(
         Table table,
         RequestedDefinition requested,
+        bool namesRevision,
         bool isForced,
         Deadline deadline
     );

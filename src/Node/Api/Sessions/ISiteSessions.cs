@@ -15,6 +15,9 @@ internal interface ISiteSessions
     /// <summary>Whether some link brings the changes of the site with this first id.</summary>
     bool IsLinked(ulong firstId);
 
+    /// <summary>Whether an operator has removed the site with this first id.</summary>
+    bool WasRemoved(ulong firstId);
+
     /// <summary>The last revision up to this applied one that concerns other sites.</summary>
     long LastSharedRevision(long revision);
 

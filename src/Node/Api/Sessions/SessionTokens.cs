@@ -163,7 +163,14 @@ internal sealed class SessionTokens(NodeServices node)
     /// </summary>
     private bool ComesFromOtherSite(ReadOnlySpan<SessionToken> tokens, OwnSite self)
     {
-        if (tokens[0].Site.FirstId == self.FirstId || tokens[0].Site.FirstId == 0)
+        var latest = tokens[0].Site.FirstId;
+        if (latest == self.FirstId || latest == 0)
+        {
+            return false;
+        }
+
+        // A site that this one has never known may just have been added to a table, and nothing could wait for it.
+        if (!node.Sites.Sessions.IsLinked(latest) && !node.Sites.Sessions.WasRemoved(latest))
         {
             return false;
         }

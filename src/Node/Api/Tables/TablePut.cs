@@ -86,9 +86,11 @@ internal partial class TablePut(string table, RequestedDefinition specified, boo
         // An error is ignored here, because this node's table may be stale. Prepare calls this again, and reports it.
         var existing = RequestRouter.Find(request.Node, table);
         _ = Specify(existing, ref specified);
+        var namesRevision = request.Options is { IfMatch.Any: false };
         if (
             existing is not null
-            && await request.Node.Sites.PrepareSharingAsync(existing, specified, isForced, deadline) is { } behind
+            && await request.Node.Sites.PrepareSharingAsync(existing, specified, namesRevision, isForced, deadline)
+                is { } behind
         )
         {
             return new Decision(Proposal: null, behind);

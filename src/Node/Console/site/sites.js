@@ -63,10 +63,8 @@ export function mount(root) {
 
   async function show() {
     try {
-      const { name, conflicts, lost, items, unlinked, warnings, failovers, unfit } = await get('/v1/sites?wait=1s', {
-        signal: ending.signal,
-        patience: 4000,
-      });
+      const listed = await get('/v1/sites?wait=1s', { signal: ending.signal, patience: 4000 });
+      const { name, conflicts, lost, items, unlinked, warnings, failovers, unfit, held } = listed;
       [name ?? 'without a name', number(conflicts), number(lost)].forEach((text, at) =>
         setText(facts.children[at].lastChild, text),
       );
@@ -74,6 +72,7 @@ export function mount(root) {
         ...(items.length === 0 ? [notice('', 'No other cluster is linked with this one.')] : []),
         ...(failovers ?? []).map(failover => notice('warn', describe(failover))),
         ...(unfit ? [notice('warn', `Clients of shared tables should use another site: ${unfit}.`)] : []),
+        ...(held?.length > 0 ? [notice('warn', describeHeld(held))] : []),
         ...unlinked.map(site => notice('', `Tables are shared with ${site}, which is not linked.`)),
         ...(warnings ?? []).map(text => notice('warn', `Warning: ${text}.`)),
       );
@@ -110,6 +109,10 @@ function describe({ site, to, phase, forced, waits }) {
     ? `${site} is a standby: ${to} has taken over${forced ? ' by force' : ''}.`
     : `The failover of ${site} to ${to} is in the phase ${phase}${waits ? `: ${waits}` : ''}.`;
 }
+
+const describeHeld = tables =>
+  `This site writes none of its own rows of ${many(tables.length, 'table')} until it has caught up with the other ` +
+  "sites. If one can't be reached, and none has taken over from this one, run 'raftctl site resume'.";
 
 function stateOf(site) {
   if (site.waits !== null) {

@@ -56,7 +56,7 @@ internal sealed record OwnSite(
 
     /// <summary>
     /// A random id that each leader takes over from its predecessor, if it has seen that one alive. So it outlasts
-    /// elections, but a copy of the disks draws another one. Only <c>--strict-homes</c> sets it.
+    /// elections, but a copy of the disks draws another one.
     /// </summary>
     public ulong? Run { get; init; }
 
@@ -81,8 +81,8 @@ internal sealed record OwnSite(
     public long? SetBackTime { get; init; }
 
     /// <summary>
-    /// When this cluster took its name, in microseconds since 1970; null without <c>--skip-replaced-events</c>. Earlier
-    /// writes under that name are those of a lost cluster that this one replaces, and its subscriptions skip them.
+    /// When this cluster took its name, in microseconds since 1970; older data may lack it. Earlier writes under that
+    /// name are those of a lost cluster that this one replaces, and its subscriptions skip them.
     /// </summary>
     public long? NamedTime { get; init; }
 
@@ -137,6 +137,10 @@ internal sealed record OwnSite(
                 RunTerm = null,
             };
     }
+
+    /// <summary>Returns a copy that has a <see cref="Run"/>. If it had none, the leader of a term draws it.</summary>
+    public OwnSite WithFirstRun(long term) =>
+        Run is null ? this with { Run = SiteIds.New(Name), RunTerm = term } : this;
 
     /// <summary>
     /// Returns a transaction that writes its row, unless that was written since the read view was taken.

@@ -54,7 +54,7 @@ internal static class NodeHelp
         ("Logs, audit, traces", "log- audit- otlp- trace-sample"),
         ("Starting", "exit-with-parent"),
         ("Clients of etcd", "etcd-"),
-        ("Sites", "site site- strict-homes strict-takeover skip-replaced-events"),
+        ("Sites", "site site-"),
         ("Leaderless tables", "compare- zone weight move-rate"),
     ];
 

@@ -118,22 +118,6 @@ public sealed partial record NodeOptions
     )]
     public TimeSpan SiteBacklog { get; init; } = TimeSpan.FromDays(7);
 
-    [SwitchOption(
-        "strict-homes",
-        "after all nodes have restarted, don't write the rows whose home is this site until it has heard from the "
-            + "other sites"
-    )]
-    public bool StrictHomes { get; init; }
-
-    [SwitchOption("strict-takeover", "reject unsafe takeovers of another site's homes, tables or identity")]
-    public bool StrictTakeover { get; init; }
-
-    [SwitchOption(
-        "skip-replaced-events",
-        "if this cluster takes the name of a lost site, its subscriptions skip the earlier writes of that site"
-    )]
-    public bool SkipsReplacedEvents { get; init; }
-
     [CustomOption("tls-cert", "FILE", "this node's certificate (PEM); both ports then use TLS")]
     [CustomOption("tls-key", "FILE", "its private key (PEM)")]
     [CustomOption("tls-ca", "FILE", "the CAs that sign the nodes' certificates (PEM)")]

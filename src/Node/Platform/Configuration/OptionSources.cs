@@ -24,8 +24,7 @@ internal sealed class OptionSources
     /// What <c>--profile production</c> stands for. Installations rely on this list, so another needs a new name. Its
     /// limit on work admits the 1,000 events that Kubernetes puts on one lease, even with the longest names.
     /// </summary>
-    private const string ProductionProfile =
-        "--max-write-work=5000 --protect-columns --strict-homes " + "--strict-takeover --unique-ids";
+    private const string ProductionProfile = "--max-write-work=5000 --protect-columns --unique-ids";
 
     private readonly Dictionary<string, SpecifiedValue> _specified = [];
     private readonly List<string> _errors;

@@ -100,8 +100,7 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
         if (kind == FailoverKind.Forced)
         {
             if (
-                request.Node.Options.StrictTakeover
-                && known.Of(site) is { IsStandby: true, To: var active }
+                known.Of(site) is { IsStandby: true, To: var active }
                 && active != self
                 && known.Of(active) is not { IsStandby: true }
                 && FailoverSteps.IsKnown(rows, request.Node.Definitions, active)
@@ -109,8 +108,8 @@ internal sealed class FailoverWrite(string site, FailoverKind kind) : Write
             {
                 return (
                     null,
-                    $"{site} has already failed over to {active}, and --strict-takeover is set. Take its remaining "
-                        + $"homes with 'raftctl table home --force'. If {active} is lost too, force its failover first"
+                    $"{site} has already failed over to {active}. Take its remaining homes with 'raftctl table home "
+                        + $"--force'. If {active} is lost too, force its failover first"
                 );
             }
 

@@ -6,8 +6,8 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// Implements <c>--strict-takeover</c>. A lost home's last writes may have reached only a third site. A new home that
-/// lacked them could grant the same key again, so it catches up before it takes rows by force.
+/// A lost home's last writes may have reached only a third site. A new home that lacked them could grant the same key
+/// again, so it catches up before it takes rows by force.
 /// </summary>
 internal sealed class ForcedTakeover(NodeServices node, SiteService service)
 {
@@ -45,8 +45,8 @@ internal sealed class ForcedTakeover(NodeServices node, SiteService service)
     private static Problem NotCaughtUp(string site, Table table) =>
         new(
             ProblemCode.NotCaughtUp,
-            $"the site {site} may have writes of {table.Name} that have not arrived here, and --strict-takeover is "
-                + $"set; nothing was done. Check the link with 'raftctl site list'. If {site} is lost too, run "
+            $"the site {site} may have writes of {table.Name} that have not arrived here; nothing was done. Check the "
+                + $"link with 'raftctl site list'. If {site} is lost too, run "
                 + $"'raftctl site failover {site} --force' first",
             "force"
         )

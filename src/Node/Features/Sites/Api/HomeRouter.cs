@@ -123,11 +123,11 @@ internal static class HomeRouter
         var isRestored = local is not null && local.Cluster != request.Node.Options.ClusterId;
         if (home == local?.Name)
         {
-            // A site that has just got the table, or was restored, may lack writes of its own rows. So it must first
-            // catch up with all other sites. IsHeld records that in the definition, but is set only some time after a
-            // restore, and isRestored covers that gap.
+            // A site that has just got the table, has restarted or was restored may lack writes of its own rows. So it
+            // must first catch up with all other sites. IsHeld records that in the definition, but is set only some
+            // time after a restore, and isRestored covers that gap.
             var mustCatchUp = definition.Sharing.IsHeld || isRestored;
-            return mustCatchUp ? RejectedUntilCaughtUp(rows, route, definition, home) : route;
+            return mustCatchUp ? RejectedUntilCaughtUp(route, home) : route;
         }
 
         // 3. Another site is the home. It must still share the table, and be linked with this one.
@@ -186,9 +186,7 @@ internal static class HomeRouter
     {
         if (SiteRow.Read(rows, from.Site) is not { } site)
         {
-            return request.Node.Options.StrictTakeover
-                ? Rejected(route, $"the row's home site has no link by which to verify {from.Site}; nothing was done")
-                : null;
+            return Rejected(route, $"the row's home site has no link by which to verify {from.Site}; nothing was done");
         }
 
         if (site.IsOutdated)
@@ -201,7 +199,8 @@ internal static class HomeRouter
             ClaimVerdict.Copy => Rejected(route, $"{SiteClaims.Explain(site)}; nothing was done"),
             ClaimVerdict.Pending => Rejected(
                 route,
-                $"the row's home site has not yet verified the identity of the site {site.Name}; nothing was done"
+                $"the row's home site has not yet verified the identity of the site {site.Name}; nothing was done. It "
+                    + $"must be able to reach {site.Name}: see 'raftctl site list' there"
             ) with
             {
                 IsCatchingUp = true,
@@ -210,22 +209,12 @@ internal static class HomeRouter
         };
     }
 
-    private static HomeRoute RejectedUntilCaughtUp(
-        IRowReader rows,
-        HomeRoute route,
-        TableDefinition definition,
-        string home
-    )
+    private static HomeRoute RejectedUntilCaughtUp(HomeRoute route, string home)
     {
-        var failovers = KnownFailovers.Read(rows);
-        var standby = definition.Sites.Where(failovers.Counts).FirstOrDefault(one => failovers.HasTakenOver(home, one));
-        var command = standby is not null
-            ? $"site failover {standby} --force --yes"
-            : $"table home {route.Table} {HomeDefinition.SiteOf(definition.Homes, [])} --force";
         var why =
             $"the site {home} can't write the row until it has synchronized with all sites of {route.Table}, because "
-            + "it was restored, has just received the table, or has started with --strict-homes; nothing was "
-            + $"done. If they can't be reached, run 'raftctl {command}' there";
+            + "it has restarted, was restored, or has just received the table; nothing was done. If they can't be "
+            + $"reached, and none has taken over from {home}, run 'raftctl site resume' there";
         return Rejected(route, why) with { IsCatchingUp = true };
     }
 

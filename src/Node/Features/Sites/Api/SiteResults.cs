@@ -9,7 +9,7 @@ internal sealed record SitePageRead(SitePage Page, IEnumerable<ReadOnlyMemory<by
 
 /// <summary>
 /// The linked sites, the sites that tables name but that have no link, the numbers of open conflicts and lost
-/// versions, and the tables whose sharing has ended recently.
+/// versions, the tables whose sharing has ended recently, and those in which this site's own rows wait (are held).
 /// </summary>
 internal sealed record SitesListed(
     long Revision,
@@ -21,5 +21,6 @@ internal sealed record SitesListed(
     List<SiteWarning> Warnings,
     List<Table> Unshared,
     List<FailoverStatus> Failovers,
-    string? Unfit
+    string? Unfit,
+    List<string> Held
 ) : Result;

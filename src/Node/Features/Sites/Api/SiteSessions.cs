@@ -71,6 +71,8 @@ internal sealed class SiteSessions : ISiteSessions
 
     public bool IsLinked(ulong firstId) => Progress.NameOf(firstId) is not null;
 
+    public bool WasRemoved(ulong firstId) => Progress.WasRemoved(firstId);
+
     public long LastSharedRevision(long revision) => _sharedRevision.UpTo(revision);
 
     public bool MustWait(RequestContext request, string table) => _waits.IsNeeded(request, table);

@@ -73,11 +73,11 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         // An operator also repeats the name to confirm that a restored or rolled-back cluster is this site. That
         // - resumes the suspended links, even if a merge may then discard local writes (HasStrandedWrites);
         // - dismisses the warnings about a rollback (SetBackTime), and about lost changes (GapTime, OverruledTime).
-        // With --skip-replaced-events, a new name records its time, and subscriptions skip the earlier writes of a lost
-        // site that had this name.
-        var options = request.Node.Options;
-        var namedTime = options.SkipsReplacedEvents ? SitePageBuilder.Now(request.Node.Consensus.Clock) : (long?)null;
-        var identity = SiteFormat.Adopt(OwnSite.For(name, options.ClusterId, localSite, namedTime));
+        var consensus = request.Node.Consensus;
+        var now = SitePageBuilder.Now(consensus.Clock);
+        var identity = SiteFormat
+            .Adopt(OwnSite.For(name, request.Node.Options.ClusterId, localSite, namedTime: now))
+            .WithFirstRun(consensus.LedTerm);
         var put = (identity with { SetBackTime = null, HasStrandedWrites = false }).ToPut();
         var resumed = others
             .Where(static other => other.IsSuspended || (other.GapTime ?? other.OverruledTime) is not null)

@@ -6,7 +6,7 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Features.Sites;
 
-/// <summary>The changes of a shared table that <c>--strict-takeover</c> rejects.</summary>
+/// <summary>Rejects the changes of a shared table that would give it two owners, or lose a guard.</summary>
 internal sealed class TakeoverChecks(IRowReader rows, Table table, TableDefinition after)
 {
     private readonly TableDefinition _before = table.Definition;
@@ -29,9 +29,8 @@ internal sealed class TakeoverChecks(IRowReader rows, Table table, TableDefiniti
             && !SitesDefinition.IsSameShape(_before, after)
             ? new ValidationError(
                 "sites",
-                $"includes the table's owner {owner}, which may stop replicating after this change, and "
-                    + $"--strict-takeover is set. Change the table there, or run 'raftctl site failover {owner} "
-                    + "--force' first"
+                $"includes the table's owner {owner}, which may stop replicating after this change. Change the table "
+                    + $"there, or run 'raftctl site failover {owner} --force' first"
             )
             : null;
     }
@@ -59,8 +58,8 @@ internal sealed class TakeoverChecks(IRowReader rows, Table table, TableDefiniti
             select new ValidationError(
                 "home",
                 $"can't move from {site} to {next}, where the lock {one.Lock} does not guard the prefix "
-                    + $"'{one.Guard.Prefix}' of the table {table.Name}, and --strict-takeover is set. Acquire the "
-                    + $"lock with that guard at {next}, or drop the guard at {site}, and try again in a few seconds"
+                    + $"'{one.Guard.Prefix}' of the table {table.Name}. Acquire the lock with that guard at {next}, or "
+                    + $"drop the guard at {site}, and try again in a few seconds"
             )
         ).FirstOrDefault();
     }

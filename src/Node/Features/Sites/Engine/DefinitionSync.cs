@@ -52,8 +52,11 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
         /// <summary>The table can be replicated.</summary>
         Linked,
 
-        /// <summary>This site does not share the table with the other one.</summary>
+        /// <summary>This site does not share the table.</summary>
         Ignored,
+
+        /// <summary>This site shares the table, but not with the other one.</summary>
+        Unlisted,
 
         /// <summary>A table that is not followed has a fault, which is only reported.</summary>
         Waiting,
@@ -68,7 +71,7 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
     /// <summary>Creates the tables that this site lacks, and adopts newer definitions.</summary>
     /// <returns>The tables that can be replicated, and the first reason why another one can't start.</returns>
     /// <exception cref="LinkException">
-    /// The link has just stopped following a table, and must read the site's row again.
+    /// The link has just stored that it skips a table, and must read the site's row again.
     /// </exception>
     public async Task<(List<LinkedTable> Tables, LinkException? Problem)> ReconcileAsync(
         OwnSite self,
@@ -82,6 +85,7 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
         var problem = (LinkException?)null;
         var copies = site.Copied.ToDictionary(static copy => copy.Table, StringComparer.Ordinal);
         var stillCopied = site.Copied;
+        var unlisted = new List<string>();
         foreach (var advertised in head.Tables)
         {
             var copy = copies.GetValueOrDefault(advertised.Name);
@@ -90,6 +94,9 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
             {
                 case Outcome.Linked:
                     tables.Add(result.Table!);
+                    break;
+                case Outcome.Unlisted:
+                    unlisted.Add(advertised.Name);
                     break;
                 case Outcome.Waiting:
                     problem ??= result.Fault;
@@ -101,10 +108,13 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
             }
         }
 
-        if (stillCopied != site.Copied)
+        // Both must be stored before the link's position passes a change that it skips.
+        if (stillCopied != site.Copied || !unlisted.SequenceEqual(site.Unlisted?.Names ?? []))
         {
-            _ = await local.StoreRowAsync(site with { Copied = stillCopied }, stop);
-            throw new LinkException(LinkReason.Starting, "replication of a table has just been suspended");
+            var skipped =
+                unlisted.Count == 0 ? null : new UnlistedTables(site.Unlisted?.Since ?? site.Position, [.. unlisted]);
+            _ = await local.StoreRowAsync(site with { Copied = stillCopied, Unlisted = skipped }, stop);
+            throw new LinkException(LinkReason.Starting, "the tables that the link skips have just changed");
         }
 
         // One more problem is worth reporting, and does not stop the link: a table that the other site has stopped
@@ -148,7 +158,9 @@ internal sealed class DefinitionSync(LocalSite local, ILogger log)
             // 2. Ignore the table if this site does not want it.
             if (IsIgnored(localTable, site.Name, state))
             {
-                return new Result(Outcome.Ignored);
+                return new Result(
+                    localTable is { Definition.Sites.IsEmpty: false } ? Outcome.Unlisted : Outcome.Ignored
+                );
             }
 
             // 3. Check that the two are the same table. A followed one has passed this check before its copy.

@@ -171,7 +171,7 @@ internal sealed class FailoverSteps(
 
     /// <summary>A blocked home may lack writes of its rows, so it can neither write them nor hand them over.</summary>
     private string? WhyBlocked() =>
-        Tables.Find(table => table.Definition.Sharing.IsHeld && table.Definition.HasHomeAt(self)) is { } blocked
+        Tables.Find(table => HomeManager.BlocksRows(table, self)) is { } blocked
             ? $"{self} has yet to synchronize {blocked.Name} with all its sites"
             : null;
 

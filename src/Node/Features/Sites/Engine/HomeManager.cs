@@ -19,12 +19,13 @@ namespace RaftCluster.Node.Features.Sites;
 /// <remarks>
 /// Each table with homes is in one <see cref="State"/>, which follows from its stored definition:
 /// <code>
-///           restore or rollback   caught up with all other sites
+///           restore or restart    caught up with all other sites
 /// Normal    Blocked
 /// Blocked                         Normal, or Vacant if a home's site has left
 /// Vacant    Blocked               Normal, once the owner has taken over all vacant homes
 /// </code>
-/// Other classes make a table Vacant when a site leaves, Blocked when it first arrives here, and lift a block by force.
+/// Other classes make a table Vacant when a site leaves, and Blocked when it first arrives here. An operator can lift a
+/// block early.
 /// </remarks>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
 internal sealed class HomeManager(LocalSite local, Func<string, LinkState?> linkOf)
@@ -42,16 +43,20 @@ internal sealed class HomeManager(LocalSite local, Func<string, LinkState?> link
     }
 
     /// <summary>
-    /// Blocks this site's writes after a restore, a rollback, or a restart with <c>--strict-homes</c>. Every table with
-    /// homes gets the flag, which affects only the rows whose home this site is.
+    /// Blocks this site's writes after a restore, a rollback, or a restart of all nodes. Every table with homes gets
+    /// the flag, which affects only the rows whose home this site is.
     /// </summary>
-    public static async Task BlockWritesAsync(LocalSite local, CancellationToken stop)
-    {
-        foreach (var table in FindTablesWithHomes(local).Where(static one => StateOf(one.Definition) != State.Blocked))
-        {
-            await TransitionAsync(local, table, WithWritesBlocked(table.Definition, isBlocked: true), stop);
-        }
-    }
+    public static Task BlockWritesAsync(LocalSite local, CancellationToken stop) =>
+        SetBlockedAsync(local, isBlocked: true, stop);
+
+    /// <summary>Lifts the block of every table, without waiting for the other sites. No home moves.</summary>
+    /// <exception cref="LinkException">Some tables may still be blocked.</exception>
+    public static Task UnblockAllAsync(LocalSite local, CancellationToken stop) =>
+        SetBlockedAsync(local, isBlocked: false, stop);
+
+    /// <summary>Whether a table has rows that only a site may write, and that it does not write now.</summary>
+    public static bool BlocksRows(Table table, string self) =>
+        table.Definition.Sharing.IsHeld && table.Definition.HasHomeAt(self);
 
     /// <summary>
     /// Unblocks writes, and takes over the rows of homes that have left, in the tables for which this site has caught
@@ -66,6 +71,17 @@ internal sealed class HomeManager(LocalSite local, Func<string, LinkState?> link
                 await TransitionAsync(local, table, next, stop);
             }
         }
+    }
+
+    /// <summary>Changes many tables in each entry, because all writes wait for this after a start.</summary>
+    private static Task SetBlockedAsync(LocalSite local, bool isBlocked, CancellationToken stop)
+    {
+        using var rows = local.Store.Read();
+        var changes = FindTablesWithHomes(local)
+            .Select(table => new HomeMove(table, WithWritesBlocked(table.Definition, isBlocked)));
+        return OwnSite.Read(rows) is { } self
+            ? local.MoveHomesAsync(self.Name, KnownFailovers.Read(rows), changes, stop)
+            : Task.CompletedTask;
     }
 
     private static State StateOf(TableDefinition table) =>
@@ -85,12 +101,11 @@ internal sealed class HomeManager(LocalSite local, Func<string, LinkState?> link
         var moved = current.Homes.Except(next.Homes).ToList();
         var isAllowed = (StateOf(current), StateOf(next)) switch
         {
-            (State.Normal or State.Vacant, State.Blocked) => moved.Count == 0,
             (State.Blocked, State.Normal or State.Vacant) => moved.Count == 0,
             (State.Vacant, State.Normal or State.Vacant) => moved.TrueForAll(home => IsVacantIn(current, home)),
             _ => false,
         };
-        Expect.That(isAllowed, "a transition blocks writes, unblocks them, or takes over vacant homes");
+        Expect.That(isAllowed, "a transition unblocks writes, or takes over vacant homes");
         _ = await local.DefineAsync(table.Name, known: table, next, stop);
     }
 

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// <summary>
 /// After a forced failover, two sites may both have changed a table's definition as its owner. The higher edition wins.
 /// This class finds when the active site must raise its edition for that, and reports the definition that loses.
-/// Once all its sites have responded, that concerns only the first site: see <see cref="UnitedDefinitions"/>.
+/// Once all its sites have responded, that concerns only the order of the sites: see <see cref="UnitedDefinitions"/>.
 /// </summary>
 internal sealed partial class RivalDefinitions(LocalSite local, ILogger log)
 {

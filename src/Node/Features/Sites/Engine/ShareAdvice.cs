@@ -111,6 +111,12 @@ internal static class ShareAdvice
         $"both sites have changed the table {table}, and the definitions differ: {fault.Path} {fault.Detail}. At the "
         + $"table's owner, {owner}, drop such a column, or give it the type any if only the types differ";
 
+    /// <summary>The advice if the sites that two owners have added to a table don't fit into its list.</summary>
+    public static string OfTooManySites(string table, IEnumerable<string> sites, string owner) =>
+        $"both sites have added sites to the table {table}, which would then have more than "
+        + $"{SitesDefinition.MaxSites}: {string.Join(", ", sites)}. At the table's owner, {owner}, remove one from "
+        + "the definition";
+
     /// <summary>
     /// The advice if one site has left a table, and shares a later one of the same name. Keeping the earlier table
     /// takes extra steps, because the site that left it can rejoin only a new sharing of it.

@@ -28,19 +28,16 @@ internal enum ClaimVerdict
 /// new leader draws for its revisions, so the copy's first write puts it on one that the real site lacks.
 /// <para>
 /// If a claim has an unknown timeline, this node starts an inquiry: it asks the registered addresses whether they have
-/// that revision on that timeline. If they deny it, the sender is a copy. If they don't respond in time, the claim is
-/// accepted, because a network that is cut in one direction must not stop replication in the other.
+/// that revision on that timeline. If they deny it, the sender is a copy. If they don't respond, the claim stays
+/// pending, unless the sender has been running since the link last reached it. A network that is cut in one direction
+/// then stops neither replication in the other, nor the writes of a site that has only elected a new leader.
 /// </para>
 /// </remarks>
-/// <param name="isStrict">
-/// The option <c>--strict-takeover</c>: a claim stays pending until it is confirmed, unless the sender has been running
-/// since the link last reached it.
-/// </param>
-internal sealed class SiteClaims(LocalSite local, SiteClient client, bool isStrict, CancellationToken stop)
+internal sealed class SiteClaims(LocalSite local, SiteClient client, CancellationToken stop)
 {
     private const int MaxInquiries = 64;
 
-    /// <summary>How long a claim stays pending: shorter than the time for which a write waits at its home.</summary>
+    /// <summary>How long a known run waits for an inquiry: less than a write waits at its home.</summary>
     private static readonly TimeSpan _maxPending = TimeSpan.FromSeconds(1.5);
 
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);
@@ -78,7 +75,7 @@ internal sealed class SiteClaims(LocalSite local, SiteClient client, bool isStri
             var now = local.Time.GetTimestamp();
             var inquiry = FindOrAdd(site, claim.Timeline, now);
             inquiry.LastClaimedAt = now;
-            var holdsWrites = isStrict && inquiry.IsSite is null && (run is null || run != site.Run);
+            var holdsWrites = inquiry.IsSite is null && (run is null || run != site.Run);
             var pause = holdsWrites && inquiry.HasEnded ? _maxPending : _repeatAfter;
             var isDue = inquiry.AskedAt is not { } askedAt || local.Time.GetElapsedTime(askedAt) >= pause;
             if (isDue && inquiry.IsSite != true)

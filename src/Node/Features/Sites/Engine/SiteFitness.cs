@@ -159,7 +159,7 @@ internal sealed class SiteFitness(LocalSite local, Func<string, LinkState?> link
 
         var sites = local
             .Definitions.Shared(rows)
-            .Where(table => table.Definition.Sharing.IsHeld && table.Definition.HasHomeAt(self))
+            .Where(table => HomeManager.BlocksRows(table, self))
             .SelectMany(static table => table.Definition.Sites)
             .ToHashSet(StringComparer.Ordinal);
         if (sites.Count == 0)

@@ -115,10 +115,9 @@ internal sealed class SiteIdentity
             return null;
         }
 
-        // A new cluster may take the name of a lost one, and then receives that one's writes from the other sites. With
-        // --skip-replaced-events, subscriptions skip those from before namedTime. A restore keeps the stored time.
-        var namedTime = _options.SkipsReplacedEvents ? _local.Now : (long?)null;
-        var identity = SiteFormat.Adopt(OwnSite.For(name, _options.ClusterId, known: self, namedTime));
+        var identity = SiteFormat
+            .Adopt(OwnSite.For(name, _options.ClusterId, known: self, namedTime: _local.Now))
+            .WithFirstRun(_local.Consensus.LedTerm);
         var identityUpdate = identity.ToConditionalWrite(rows);
         return identityUpdate with { Then = [.. identityUpdate.Then, .. SuspendLinksIfRestored(rows, self)] };
     }

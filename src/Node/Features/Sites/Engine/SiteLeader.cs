@@ -123,13 +123,13 @@ internal sealed class SiteLeader(
         await identity.MigrateAsync(leadershipEnded);
         await ReconcileLinksAsync(leading, leadershipEnded);
 
-        // After a restore or a rollback, this site blocks writes to the rows whose home it is, because other sites may
+        // After a restore or a restart, this site blocks writes to the rows whose home it is, because other sites may
         // have newer versions. Once the links have caught up, that block is lifted, and the spare origin is released.
         await _homes.UnblockAndTakeOverAsync(leadershipEnded);
         await origin.ReleaseAsync(leadershipEnded);
 
-        // With --strict-homes, write once in each term. A restarted follower then sees that the cluster has kept
-        // running, and does not block writes needlessly if it becomes the leader.
+        // Write once in each term. A restarted follower then sees that the cluster has kept running, and does not block
+        // writes needlessly if it becomes the leader.
         await origin.ShowChoiceAsync(leadershipEnded);
         warnings.LogNew();
         await failovers.AdvanceAsync(leadershipEnded);

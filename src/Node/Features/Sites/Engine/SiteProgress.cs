@@ -27,10 +27,9 @@ namespace RaftCluster.Node.Features.Sites;
 /// </remarks>
 internal sealed class SiteProgress
 {
-    /// <summary>This site's name; null while it has failed over, and so owns no table.</summary>
-    private readonly string? _nameAsOwner;
     private readonly KnownFailovers _failovers;
     private readonly Link[] _links;
+    private readonly List<string> _removed;
     private readonly Dictionary<string, Table> _sharedTables;
 
     /// <summary>The names of the sites that are linked with this one, or with one of those.</summary>
@@ -39,9 +38,9 @@ internal sealed class SiteProgress
     public SiteProgress(IRowReader rows, Definitions definitions)
     {
         Revision = rows.Position.Revision;
-        var (own, others) = SiteRow.ReadAll(rows);
+        var others = SiteRow.ReadAll(rows).Others;
         _failovers = KnownFailovers.Read(rows);
-        _nameAsOwner = own is not null && _failovers.Of(own.Name) is null ? own.Name : null;
+        _removed = [.. SiteRow.ReadRemoved(rows)];
         _links = [.. others.Select(site => new Link(site, _failovers))];
         _sharedTables = definitions.Shared(rows).ToDictionary(static table => table.Name, StringComparer.Ordinal);
         var names = _sharedTables
@@ -82,7 +81,11 @@ internal sealed class SiteProgress
         var thirdSites = SiteRow.ReadAll(rows).Others.Where(site => site.Name != requester && site.Id != 0);
         foreach (var third in thirdSites)
         {
-            var tablesOfAllThree = tables.Where(table => table.Definition.Sites.Contains(third.Name)).ToList();
+            var tablesOfAllThree = tables
+                .Where(table =>
+                    table.Definition.Sites.Contains(third.Name) || third.Unlisted?.Names.Contains(table.Name) == true
+                )
+                .ToList();
             if (tablesOfAllThree.Count > 0)
             {
                 relayed.Add(PositionToRelay(new Link(third, failovers), tablesOfAllThree));
@@ -100,12 +103,14 @@ internal sealed class SiteProgress
     /// <summary>A site's name; null if no link brings its changes, as after it was removed.</summary>
     public string? NameOf(ulong firstId) => _namesByFirstId.GetValueOrDefault(firstId) ?? NameOfNewLink(firstId);
 
+    /// <summary>Whether an operator has ever removed the site with this first id, or another of its name.</summary>
+    public bool WasRemoved(ulong firstId) => _removed.Exists(name => IsNamed(firstId, name));
+
     /// <summary>Finds a site of which a session has seen more than is here; null for none.</summary>
     /// <param name="seen">The session's positions.</param>
     /// <param name="table">
     /// The table of the request. Sites that it does not list are checked too, because one of them may have just been
-    /// added to it, or have created a table of that name. The table's owner (the first of its sites) skips them,
-    /// because it adds the sites itself. All sites skip one that was forced out.
+    /// added to it, or have created a table of that name. Such a site is skipped if it was forced out.
     /// </param>
     public string? FindMissing(ImmutableArray<SitePosition> seen, string table)
     {
@@ -120,7 +125,7 @@ internal sealed class SiteProgress
             var isHere =
                 shared is null || shared.Definition.Sites.Contains(name)
                     ? HasArrived(position, shared)
-                    : !Counts(name) || shared.Definition.Sites[0] == _nameAsOwner || HasArrived(position, table: null);
+                    : !Counts(name) || (HasArrived(position, table: null) && !MayHaveSkipped(name, position, table));
             if (!isHere)
             {
                 return name;
@@ -152,6 +157,12 @@ internal sealed class SiteProgress
     /// <summary>Finds a first id's site among those that have never responded, by the hash of its name.</summary>
     private string? NameOfNewLink(ulong firstId) =>
         Array.Find(_links, link => link.Site.Id == 0 && IsNamed(firstId, link.Site.Name))?.Site.Name;
+
+    /// <summary>Whether the link to a site may have skipped changes of a table that a session has seen there.</summary>
+    private bool MayHaveSkipped(string name, SitePosition seen, string table) =>
+        Array.Find(_links, link => link.Site.Name == name)?.Site.Unlisted is { } unlisted
+        && seen.Revision > unlisted.Since
+        && unlisted.Names.Contains(table);
 
     /// <summary>
     /// Whether some link has reached what a session has seen at one site. If a table is given, that link must also

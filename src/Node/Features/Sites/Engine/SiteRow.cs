@@ -44,6 +44,7 @@ internal sealed record SiteRow(
 )
 {
     private const int MaximumFormerIds = 16;
+    private const string RemovalPrefix = "$removed/";
 
     /// <summary>A longer list <see cref="Copied"/> moves to a separate row.</summary>
     private const int MaxCopiedTablesInRow = 4;
@@ -69,6 +70,9 @@ internal sealed record SiteRow(
     /// arrived here too, for the tables in <c>Copied</c>.
     /// </summary>
     public ImmutableArray<SitePosition>? Relayed { get; init; }
+
+    /// <summary>The tables that it offers although they don't list it here; null for none.</summary>
+    public UnlistedTables? Unlisted { get; init; }
 
     /// <summary>The number of the last comparison of both sites' rows that has started.</summary>
     public long Round { get; init; }
@@ -134,6 +138,14 @@ internal sealed record SiteRow(
     /// The key of the row that holds <see cref="Copied"/> if that is stored separately. It is no valid site name.
     /// </summary>
     public static byte[] KeyOfCopiedList(string name) => Encoding.UTF8.GetBytes($"$copied/{name}");
+
+    /// <summary>The key of the row that records a site's removal, for the sessions that still come from it.</summary>
+    public static byte[] KeyOfRemoval(string name) => Encoding.UTF8.GetBytes(RemovalPrefix + name);
+
+    /// <summary>The names of the sites that have ever been removed.</summary>
+    public static IEnumerable<string> ReadRemoved(IRowReader rows) =>
+        rows.Range(SystemTables.Sites, KeyRange.Prefix(KeyOfRemoval("")), rows.Position.Revision)
+            .Select(static row => Encoding.UTF8.GetString(row.Key.Span[RemovalPrefix.Length..]));
 
     /// <summary>Reads all sites. Rows whose keys start with <c>$</c> are not those of other sites.</summary>
     /// <returns>This cluster's identity, null while it has none; and the other sites.</returns>

@@ -26,24 +26,16 @@ internal sealed class SiteService : IAsyncDisposable
     private readonly SiteFitness _fitness;
     private readonly SiteLeader _leader;
 
-    /// <summary>Only with <c>--strict-homes</c> does each leader write, even in an idle cluster.</summary>
-    private readonly bool _needsFreshClaim;
-
     public SiteService(LocalSite local, NodeOptions options, Func<IRowReader, Transaction?> findMigration, ILogger log)
     {
         BacklogLimit = options.SiteBacklog;
-        _needsFreshClaim = options is { StrictTakeover: true, StrictHomes: true };
         Client = new SiteClient(options, local.Time);
         Offers = new HandoverOffers(local);
         _links = new SiteLinks(Client, SiteLeader.ComparisonPeriodFor(BacklogLimit), log);
         _local = local with { AdvertisedBy = _links.AdvertisedBy, Wake = Wake };
-        _origin = new SpareOrigin(local, LinkOf, options.StrictHomes);
-        Claims = new SiteClaims(local, Client, options.StrictTakeover, _loops.Token);
-        Warnings = new SiteWarnings(local, LinkOf, BacklogLimit, log)
-        {
-            HasCopy = Claims.HasRejectedCopyOf,
-            ListsLeases = options.StrictTakeover,
-        };
+        _origin = new SpareOrigin(local, LinkOf);
+        Claims = new SiteClaims(local, Client, _loops.Token);
+        Warnings = new SiteWarnings(local, LinkOf, BacklogLimit, log) { HasCopy = Claims.HasRejectedCopyOf };
         _identity = new SiteIdentity(local, options, findMigration);
         _failovers = new FailoverDriver(_local, LinkOf, log);
         _fitness = new SiteFitness(_local, LinkOf);
@@ -110,8 +102,7 @@ internal sealed class SiteService : IAsyncDisposable
     /// has the same claim as the site itself.
     /// </summary>
     public bool MayForward =>
-        !_needsFreshClaim
-        || HasOrigin
+        HasOrigin
         || (_local.Consensus.Leadership is { Leader: not null } led && led.Term == _local.Store.Timelines.Last.Term);
 
     /// <summary>Waits for <see cref="HasIdentity"/>.</summary>
@@ -160,6 +151,9 @@ internal sealed class SiteService : IAsyncDisposable
 
     /// <summary>Makes the leader check its identity and its links now, instead of at the next poll.</summary>
     public void Wake() => _leader.Wake();
+
+    /// <inheritdoc cref="HomeManager.UnblockAllAsync"/>
+    public Task ResumeAsync(CancellationToken stop) => HomeManager.UnblockAllAsync(_local, stop);
 
     /// <summary>Starts a new comparison of the rows of this site and another one.</summary>
     /// <returns>False when there is no such site.</returns>

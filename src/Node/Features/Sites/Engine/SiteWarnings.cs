@@ -42,13 +42,7 @@ internal sealed partial class SiteWarnings(
     /// <summary>Whether a second cluster claims to be a site.</summary>
     public Func<SiteRow, bool> HasCopy { get; init; } = static _ => false;
 
-    /// <summary>If false, a standby's leases are only logged, so that <c>doctor</c> passes during a drill.</summary>
-    public bool ListsLeases { get; init; }
-
-    public List<SiteWarning> Find(IRowReader rows) =>
-        FindAll(rows).FindAll(one => ListsLeases || one.Kind != StandbyLease);
-
-    private List<SiteWarning> FindAll(IRowReader rows)
+    public List<SiteWarning> Find(IRowReader rows)
     {
         var (self, others) = SiteRow.ReadAll(rows);
         var found = new List<SiteWarning>();
@@ -117,7 +111,7 @@ internal sealed partial class SiteWarnings(
     public void LogNew()
     {
         using var rows = local.Store.Read();
-        List<SiteWarning> found = [.. FindAll(rows), .. OfTakeovers(rows)];
+        List<SiteWarning> found = [.. Find(rows), .. OfTakeovers(rows)];
         foreach (var warning in found.Where(one => !_logged.Contains((one.Kind, one.Site))))
         {
             LogWarning(log, warning.Text);

@@ -27,11 +27,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// </para>
 /// </remarks>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
-/// <param name="blocksHomes">
-/// The option <c>--strict-homes</c>. After a complete restart, it blocks writes to the rows whose home this site is
-/// (which only it may write), until it has caught up.
-/// </param>
-internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> linkOf, bool blocksHomes)
+internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> linkOf)
 {
     /// <summary>How long writes wait at most for a site that neither responds nor rejects the connection.</summary>
     private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(2);
@@ -41,9 +37,6 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
 
     /// <summary>The timestamp at which this node switched to the spare origin; null if it has not.</summary>
     private long? _switchedAt;
-
-    /// <summary>The last term in which <see cref="ShowChoiceAsync"/> has rewritten the row.</summary>
-    private long _choiceShownInTerm;
 
     private enum Stage
     {
@@ -95,7 +88,10 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
         return isNoSite;
     }
 
-    /// <summary>Switches to a spare origin if this node is the first leader since the cluster started.</summary>
+    /// <summary>
+    /// If this node is the first leader since the cluster started, it blocks this site's homes and switches to a spare
+    /// origin.
+    /// </summary>
     public async Task AcquireAsync(CancellationToken stop)
     {
         if (Current == Stage.Decided)
@@ -123,11 +119,8 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
             return;
         }
 
-        if (blocksHomes)
-        {
-            await HomeManager.BlockWritesAsync(local, stop);
-        }
-
+        // The site can't know whether it was rolled back or failed over, so another site may have granted its keys.
+        await HomeManager.BlockWritesAsync(local, stop);
         _ = await local.ProposeAsync(switchToSpare, stop);
         BecomeSwitched();
     }
@@ -154,17 +147,20 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
 
     /// <summary>
     /// Rewrites the site's row once in each term, to show that this leader has chosen its origin and its run. In an
-    /// idle cluster, no other write would tell a restarted node that the rest kept running. It is done only with
-    /// <c>--strict-homes</c>, where a needless switch to a spare origin would block writes.
+    /// idle cluster, no other write would tell a restarted node that the rest kept running, and it would block the
+    /// site's homes once it leads.
     /// </summary>
-    public async Task ShowChoiceAsync(CancellationToken stop)
+    public Task ShowChoiceAsync(CancellationToken stop)
     {
         var term = local.Consensus.LedTerm;
-        if (blocksHomes && term != 0 && BuildRewriteOfOwnRow(term) is { } rewrite)
+        using var rows = local.Store.Read();
+        if (term == 0 || OwnSite.Read(rows) is not { } self || self.RunTerm == term)
         {
-            _ = await local.ProposeAsync(rewrite, stop);
-            _choiceShownInTerm = term;
+            return Task.CompletedTask;
         }
+
+        var run = _restart.LiveRunOf(self) ?? SiteIds.New(self.Name);
+        return local.ProposeAsync((self with { Run = run, RunTerm = term }).ToConditionalWrite(rows), stop);
     }
 
     /// <summary>
@@ -173,7 +169,7 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
     /// </summary>
     public async Task FindLiveLeaderAsync(CancellationToken stop)
     {
-        if (blocksHomes && await local.Consensus.ConfirmLeadershipAsync(stop) is not null)
+        if (await local.Consensus.ConfirmLeadershipAsync(stop) is not null)
         {
             _restart.OnLeaderConfirmed(local.Consensus.Leadership.Term);
         }
@@ -196,19 +192,6 @@ internal sealed class SpareOrigin(LocalSite local, Func<string, LinkState?> link
 
     private bool HasClusterContinued(IRowReader rows) =>
         _restart.Find(rows, local.Consensus.LedTerm) != RestartEvidence.Kind.None;
-
-    private Transaction? BuildRewriteOfOwnRow(long term)
-    {
-        using var rows = local.Store.Read();
-        var self = OwnSite.Read(rows);
-        if (self is not null && self.RunTerm != term)
-        {
-            var run = _restart.LiveRunOf(self) ?? SiteIds.New(self.Name);
-            return (self with { Run = run, RunTerm = term }).ToConditionalWrite(rows);
-        }
-
-        return term == _choiceShownInTerm ? null : self?.ToConditionalWrite(rows);
-    }
 
     /// <summary>
     /// The transaction that switches to a new spare origin. Null if there is no other site, or if only this node has

@@ -65,9 +65,15 @@ internal sealed class UnitedDefinitions(LocalSite local)
         }
 
         // 2. Merge the lists of sites.
+        var united = isSameTable ? UniteSites(union, (nextLocal, ownChanges), (nextRemote, remoteChanges)) : null;
+        if (united is { Length: > SitesDefinition.MaxSites } tooMany)
+        {
+            var owner = local.ReadFailovers().OwnerOf(here, self.Name);
+            throw new LinkException(LinkReason.Definition, ShareAdvice.OfTooManySites(table.Name, tooMany, owner));
+        }
+
         if (
-            isSameTable
-            && UniteSites(union, (nextLocal, ownChanges), (nextRemote, remoteChanges)) is { } sites
+            united is { } sites
             && RemoteDefinitions.Validate(table.Name, nextLocal with { Sites = sites }, self.Name, head.Site.Name)
                 is null
         )
@@ -161,11 +167,7 @@ internal sealed class UnitedDefinitions(LocalSite local)
     )
     {
         var (one, other) = (sides[0].Table, sides[1].Table);
-        if (
-            one.Sites[0] != other.Sites[0]
-            || one.Sites.SequenceEqual(other.Sites)
-            || !SitesDefinition.IsSameShape(one, other)
-        )
+        if (one.Sites.SequenceEqual(other.Sites) || !SitesDefinition.IsSameShape(one, other))
         {
             return null;
         }

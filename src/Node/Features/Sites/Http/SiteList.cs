@@ -25,9 +25,15 @@ internal static class SiteList
             ? call.RejectAsync(problem)
             : SiteListing.CompareAsync(call, name);
 
+    /// <summary>Serves <c>POST /v1/sites/{name}/resume</c>.</summary>
+    public static ValueTask ResumeAsync(Call call) =>
+        (SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } problem
+            ? call.RejectAsync(problem)
+            : SiteListing.ResumeAsync(call, name);
+
     public static ValueTask WriteResponseAsync(Call call, SitesListed listed)
     {
-        var (revision, localSite, sites, unlinked, open, lost, warnings, unshared, failovers, unfit) = listed;
+        var (revision, localSite, sites, unlinked, open, lost, warnings, unshared, failovers, unfit, held) = listed;
         call.SetHeaders(StatusCodes.Status200OK, revision);
         var body = new SitesBody(
             localSite?.Name,
@@ -42,6 +48,7 @@ internal static class SiteList
             [.. unshared.Select(static table => ToBody(table.Name, table.Definition.SharingEnd!))],
             [.. failovers.Select(ToBody)],
             unfit,
+            held,
             [.. sites.Select(site => ToBody(site, call.Api.Time))]
         );
         return call.EndJsonAsync(body, SiteResponseJson.Default.SitesBody);
@@ -150,6 +157,8 @@ internal sealed record SitesBody(
     [Described("Why the check 'sites' of /readyz fails; null if it passes.")]
     [property: JsonIgnore(Condition = Never)]
         string? Unfit,
+    [Described("The tables in which this site writes none of its own rows until it has caught up with all sites.")]
+        IReadOnlyList<string> Held,
     SiteBody[] Items
 );
 

@@ -14,6 +14,8 @@ internal static class SitePath
 
     public const string Compare = "/compare";
 
+    public const string Resume = "/resume";
+
     public const string Failover = "/failover";
     public const string Failback = "/failback";
 
@@ -21,7 +23,7 @@ internal static class SitePath
     public static string SuffixOf(string path) =>
         path.LastIndexOf('/') is var slash
         && slash >= Root.Length
-        && path[slash..] is (Changes or Compare or Failover or Failback) and var suffix
+        && path[slash..] is (Changes or Compare or Resume or Failover or Failback) and var suffix
             ? suffix
             : "";
 

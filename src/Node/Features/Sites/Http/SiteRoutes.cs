@@ -26,6 +26,11 @@ internal static class SiteRoutes
         Post(Audited.As("site.compare", SiteList.CompareAsync), SiteSpec.Compare)
     );
 
+    private static readonly Route _siteResume = new(
+        "/v1/sites/{name}/resume",
+        Post(Audited.As("site.resume", SiteList.ResumeAsync), SiteSpec.Resume)
+    );
+
     private static readonly Route _siteFailover = new(
         "/v1/sites/{name}/failover",
         Post(Audited.As("site.failover", SiteFailoverEndpoint.FailOverAsync), SiteSpec.FailOver)
@@ -43,7 +48,7 @@ internal static class SiteRoutes
     );
 
     public static IReadOnlyList<Route> All { get; } =
-    [_sites, _site, _siteChanges, _siteCompare, _siteFailover, _siteFailback];
+    [_sites, _site, _siteChanges, _siteCompare, _siteResume, _siteFailover, _siteFailback];
 
     public static Route? Find(string path)
     {
@@ -56,6 +61,7 @@ internal static class SiteRoutes
         {
             SitePath.Changes => _siteChanges,
             SitePath.Compare => _siteCompare,
+            SitePath.Resume => _siteResume,
             SitePath.Failover => _siteFailover,
             SitePath.Failback => _siteFailback,
             _ => _site,

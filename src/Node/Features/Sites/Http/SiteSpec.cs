@@ -93,6 +93,23 @@ internal static class SiteSpec
             Problems = [Absent],
         };
 
+    public static EndpointSpec Resume() =>
+        new("resumeSite", "Lets this site write the rows whose home it is, without waiting for the other sites.")
+        {
+            Description =
+                "It applies to all tables, and moves no home. If another site has taken over, or has writes that "
+                + "this one has lost, a key can be granted twice.",
+            Parameters =
+            [
+                InPath("name", Identifier, "This cluster's own site name."),
+                RequestHeaders.Wait,
+                RequestHeaders.Forward,
+                RequestHeaders.Session,
+            ],
+            Responses = [new(200, "The sites afterwards.", Body.Json(SiteResponseJson.Default.SitesBody))],
+            Problems = [Conflict, CommitTimeout],
+        };
+
     public static EndpointSpec FailOver() =>
         new(
             "failOverSite",

@@ -143,8 +143,8 @@ internal sealed class EventSelector(string name, SubscriptionDefinition definiti
         }
 
         // This cluster may have replaced a lost one of the same name, which has delivered the events of its own writes
-        // already. With --skip-replaced-events, NamedTime is when this cluster took the name, and those writes are left
-        // out when other sites copy them here. A delete always counts, because the expiry of an old row is a new event.
+        // already. So those writes are left out when other sites copy them here. A delete always counts, because the
+        // expiry of an old row is a new event.
         if (_localSite.NamedTime is not { } named || change.Kind == ChangeOperation.Delete)
         {
             return true;
