@@ -90,7 +90,7 @@ internal static partial class AddressAnnouncer
         }
     }
 
-    /// <summary>The members to tell: the known ones, and then those that the options name, as all may have moved.</summary>
+    /// <summary>The members to tell: the known ones, then those of the options, as all may have moved.</summary>
     private static async IAsyncEnumerable<Member> FindMembersAsync(
         NodeOptions options,
         IClusterStatus consensus,

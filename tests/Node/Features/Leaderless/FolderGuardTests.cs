@@ -95,15 +95,20 @@ public sealed class FolderGuardTests
         Assert.Equal((2, 2), (cluster.Having("lost").Length, cluster.Having("own29").Length));
     }
 
-    [Fact]
-    public async Task Folder_from_before_a_new_disk_is_noticed()
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(-10, true)]
+    [InlineData(-10, false)]
+    public async Task Folder_from_before_a_new_disk_is_noticed(int clockShiftSeconds, bool hasRows)
     {
         await using var copies = TestCopies.Start(2);
-        await copies[1].PutAsync("k", "1", _all);
+        await (hasRows ? copies[1].PutAsync("k", "1", _all) : copies[1].GetAsync("k", _all));
         var disk = copies[2].Node.Local.Open().Origin;
         var setBack = await copies[2].SaveFolderAsync();
         await copies[2].LoseDiskAsync();
+        copies[2].Time.Ahead = TimeSpan.FromSeconds(clockShiftSeconds);
         copies[2].Begin();
+        await copies[2].GetAsync("k");
         await Eventually.HoldsAsync("it is filled", () => copies[2].Node.IncompleteTables == 0);
         await copies[1].PutAsync("k", "2", _all);
 

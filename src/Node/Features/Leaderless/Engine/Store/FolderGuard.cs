@@ -92,6 +92,7 @@ internal sealed partial class FolderGuard(
             }
         }
 
+        await replica.Identity.OvertakeAsync(sender.ReceiverMark);
         gossip.Receive(gossipState);
         return sender;
     }

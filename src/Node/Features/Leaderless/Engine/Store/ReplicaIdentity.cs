@@ -12,7 +12,8 @@ namespace RaftCluster.Node.Features.Leaderless;
 /// <list type="bullet">
 /// <item>A disk is one lifetime of the replica, with the random id <see cref="Origin"/>. A replica that may have lost
 /// rows continues as a new disk (<c>Renew</c>), so that other nodes no longer count on what the old one had.</item>
-/// <item>A run is one opening of the folder. Later runs have higher ids, unless the clock was set back.</item>
+/// <item>A run is one opening of the folder. Later runs have higher ids, also after the clock was set back: a folder
+/// that hears of a higher run of its node begins a new one above it.</item>
 /// <item>A mark says how far the replica has written: its disk, its run, and a position in its log. Other nodes
 /// remember the mark, and send it back. <c>FolderGuard</c> then calls <see cref="IsBehindMark"/>.</item>
 /// </list>
@@ -33,7 +34,7 @@ internal sealed partial class ReplicaIdentity(
     private const int RandomBitsOfRunId = 20;
 
     /// <summary>The most recent runs, oldest first. The last is the current one.</summary>
-    private FolderRun[] _runs = [];
+    private volatile FolderRun[] _runs = [];
 
     /// <summary>
     /// The run id at which this disk came into use. A run with a higher id is of this disk or a later one.
@@ -53,7 +54,15 @@ internal sealed partial class ReplicaIdentity(
     }
 
     /// <summary>How far this replica has written. All of that is on disk.</summary>
-    public FolderMark Mark => new(Origin, _runs[^1].Id, records.LastRowWrite);
+    public FolderMark Mark
+    {
+        get
+        {
+            // In this order, a run is never reported with a position beyond its end.
+            var position = records.LastRowWrite;
+            return new(Origin, _runs[^1].Id, position);
+        }
+    }
 
     /// <summary>The other node whose folder this was until it was opened; null if it was not another's.</summary>
     public string? CopiedFrom { get; private set; }
@@ -70,12 +79,12 @@ internal sealed partial class ReplicaIdentity(
     /// </summary>
     public void StartRun()
     {
-        var earlier = MemoryMarshal.Cast<byte, FolderRun>(files.FindMetadata(MetadataKeys.Runs)).ToArray();
-        _runs = [.. earlier.TakeLast(MaxRuns - 1), new FolderRun(NewRunId(), files.LastIndex)];
+        _runs = MemoryMarshal.Cast<byte, FolderRun>(files.FindMetadata(MetadataKeys.Runs)).ToArray();
+        var firstRunId = files.FindMetadata(MetadataKeys.FirstRun);
 
         // All of this goes into one entry of the replica's log. A note is a change of metadata.
         var entry = new ReplicaEntry();
-        entry.Add(ReplicaChangeKind.Note, MetadataKeys.Runs, MemoryMarshal.AsBytes(_runs.AsSpan()));
+        _runs = WithNewRun(above: firstRunId is null ? 0 : BitConverter.ToUInt64(firstRunId), entry);
         if (files.FindMetadata(MetadataKeys.Origin) is not { } origin)
         {
             origin = NewOrigin();
@@ -84,7 +93,7 @@ internal sealed partial class ReplicaIdentity(
         }
 
         // A new folder lacks this too, but so may one that has an origin.
-        if (files.FindMetadata(MetadataKeys.FirstRun) is not { } firstRunId)
+        if (firstRunId is null)
         {
             firstRunId = BitConverter.GetBytes(_runs[^1].Id);
             entry.Add(ReplicaChangeKind.Note, MetadataKeys.FirstRun, firstRunId);
@@ -116,7 +125,7 @@ internal sealed partial class ReplicaIdentity(
 
         if (owner is not null)
         {
-            Renew(firstRunId: _runs[^1].Id);
+            Renew(new ReplicaEntry(), _runs);
             CopiedFrom = owner;
         }
 
@@ -166,7 +175,30 @@ internal sealed partial class ReplicaIdentity(
             {
                 // The new disk must not seem older than any run of the old one, even if the clock went back. Otherwise
                 // IsBehindMark would take the old disk's marks for another rollback.
-                Renew(firstRunId: Math.Max(NewRunId(), Math.Max(mark.Run, _runs[^1].Id)));
+                var entry = new ReplicaEntry();
+                Renew(entry, WithNewRun(above: mark.Run, entry));
+            }
+        }
+    }
+
+    /// <summary>
+    /// Begins a run above that of a mark of another disk of this node, unless the current one is. If that disk's folder
+    /// is put back later, this disk's marks must look newer to it, whatever the clock said.
+    /// </summary>
+    public Task OvertakeAsync(FolderMark mark)
+    {
+        return IsOvertaken() ? writer.RunAsync(BeginRun) : Task.CompletedTask;
+
+        bool IsOvertaken() => mark.Disk != Origin && mark.Run > _runs[^1].Id;
+
+        void BeginRun()
+        {
+            if (IsOvertaken())
+            {
+                var entry = new ReplicaEntry();
+                var runs = WithNewRun(above: mark.Run, entry);
+                files.AppendAndApply(entry);
+                _runs = runs;
             }
         }
     }
@@ -179,34 +211,43 @@ internal sealed partial class ReplicaIdentity(
     /// </summary>
     private long EndOfRun(ulong runId)
     {
-        var at = Array.FindIndex(_runs, run => run.Id == runId);
+        var runs = _runs;
+        var at = Array.FindIndex(runs, run => run.Id == runId);
         if (at < 0)
         {
             // The run is unknown: either too old for the list, or erased by a rollback. Say the oldest listed run was
             // opened at 100. An older run wrote up to 100 at most, so only the mark of an erased run can exceed 100.
-            return _runs[0].OpenedAt;
+            return runs[0].OpenedAt;
         }
 
-        var isCurrentRun = at == _runs.Length - 1;
-        return isCurrentRun ? records.LastRowWrite : _runs[at + 1].OpenedAt;
+        var isCurrentRun = at == runs.Length - 1;
+        return isCurrentRun ? records.LastRowWrite : runs[at + 1].OpenedAt;
     }
 
     private byte[] NewOrigin() => BitConverter.GetBytes(environment.NextId());
 
-    /// <summary>The time in milliseconds, followed by random bits, so that later runs have higher ids.</summary>
-    private ulong NewRunId()
+    /// <summary>
+    /// The runs with one more, which <paramref name="entry"/> stores. Its id is the time in milliseconds, followed by
+    /// random bits. It is higher than those of the earlier runs and <paramref name="above"/>.
+    /// </summary>
+    private FolderRun[] WithNewRun(ulong above, ReplicaEntry entry)
     {
-        var nowMs = environment.Clock.GetUtcNow().ToUnixTimeMilliseconds();
-        return (ulong)((nowMs << RandomBitsOfRunId) | environment.Random.NextInt64(1 << RandomBitsOfRunId));
+        var highest = Math.Max(above, _runs.LastOrDefault().Id);
+        var nowMs = (ulong)environment.Clock.GetUtcNow().ToUnixTimeMilliseconds();
+        var ms = Math.Max(nowMs, (highest >> RandomBitsOfRunId) + 1);
+        var id = (ms << RandomBitsOfRunId) | (ulong)environment.Random.NextInt64(1 << RandomBitsOfRunId);
+        FolderRun[] runs = [.. _runs.TakeLast(MaxRuns - 1), new FolderRun(id, files.LastIndex)];
+        entry.Add(ReplicaChangeKind.Note, MetadataKeys.Runs, MemoryMarshal.AsBytes(runs.AsSpan()));
+        return runs;
     }
 
     /// <summary>
     /// Turns the replica into a new disk, in one log entry: it gets new origins, and all its tables become incomplete.
     /// </summary>
-    private void Renew(ulong firstRunId)
+    /// <param name="runs">The runs from then on. The disk begins with the last one.</param>
+    private void Renew(ReplicaEntry entry, FolderRun[] runs)
     {
-        var origin = NewOrigin();
-        var entry = new ReplicaEntry();
+        var (origin, firstRunId) = (NewOrigin(), runs[^1].Id);
         entry.Add(ReplicaChangeKind.Note, MetadataKeys.Origin, origin);
         entry.Add(ReplicaChangeKind.Note, MetadataKeys.FirstRun, BitConverter.GetBytes(firstRunId));
         foreach (var table in records.Tables.States.Keys)
@@ -216,6 +257,7 @@ internal sealed partial class ReplicaIdentity(
 
         records.StoreWithTablesIncomplete(entry);
         Volatile.Write(ref _firstRunId, firstRunId);
+        _runs = runs;
         Origin = BitConverter.ToUInt64(origin);
     }
 
