@@ -210,7 +210,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     return result
   }
 
-  /** Creates the table, or replaces its definition. To drop or narrow columns, pass its `ifRevision`. */
+  /** Creates the table, or replaces its definition. One that drops or narrows columns throws. */
   async define(definition: Schemas['Definition'] = {}, options: WriteOptions = {}): Promise<Schemas['TableDefined']> {
     options = optionsFrom(options, WRITE, 'define')
     return this.dispatcher.json(writeForResult('PUT', this.#path, options, json(definition, 'definition')))

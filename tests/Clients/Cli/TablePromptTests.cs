@@ -37,13 +37,29 @@ public sealed class TablePromptTests : IAsyncLifetime
         Assert.Equal(exitCode != ExitCodes.Ok, row.Contains("logins", StringComparison.Ordinal));
     }
 
-    [Fact]
-    public async Task Script_is_told_what_it_drops_and_is_not_asked()
+    [Theory]
+    [InlineData("-c name:string")]
+    [InlineData("""--definition {"columns":[{"name":"name","type":"string"}]}""")]
+    public async Task Script_drops_a_column_only_with_yes(string definition)
     {
-        await RunAsync("table create users -c name:string --or-change");
+        await RunAsync($"table create users {definition} --or-change", ExitCodes.Rejected);
+        Assert.Contains("--or-change --yes", _prompt.Error, StringComparison.Ordinal);
+        Assert.Equal("""{"name":"Ada","logins":17}""", await RunAsync("row get users a/2"));
+
+        await RunAsync($"table create users {definition} --or-change --yes");
 
         Assert.Contains("does not name: logins.", _prompt.Error, StringComparison.Ordinal);
         Assert.Equal("""{"name":"Ada"}""", await RunAsync("row get users a/2"));
+    }
+
+    [Fact]
+    public async Task Script_adds_a_column_without_yes_and_narrows_it_only_with_it()
+    {
+        const string Change = "table create users -c name:string -c logins:number=0 --or-change -c note:";
+        await RunAsync($"{Change}any?");
+
+        await RunAsync($"{Change}string?", ExitCodes.Rejected);
+        await RunAsync($"{Change}string? --yes");
     }
 
     [Fact]
@@ -120,14 +136,14 @@ public sealed class TablePromptTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Script_on_a_terminal_drops_a_column_without_a_question()
+    public async Task Script_on_a_terminal_is_not_asked_and_drops_nothing()
     {
         await RunAsync("table create p -c a:string -c b:string");
         var script = Terminal(typed: "", isInScript: true);
 
         var code = await script.RunAsync("table create p -c a:string --or-change --timeout 4m".Split(' '));
 
-        Assert.Equal(ExitCodes.Ok, code);
+        Assert.Equal(ExitCodes.Rejected, code);
         Assert.Contains("does not name: b", script.Error, StringComparison.Ordinal);
     }
 
@@ -136,7 +152,7 @@ public sealed class TablePromptTests : IAsyncLifetime
     {
         await RunAsync("table add-column users logins:number=0 --erase");
         Assert.Equal("""{"name":"Ada","logins":17}""", await RunAsync("row get users a/2"));
-        await RunAsync("table create users -c name:string --or-change");
+        await RunAsync("table create users -c name:string --or-change --yes");
 
         await RunAsync("table add-column users logins:number=5 --erase");
 

@@ -137,28 +137,26 @@ public sealed partial class TableTests : IDisposable
             (await client.Table("users").GetAsync("1", cancellation: Cancellation)).Row!.Text
         );
 
-        // Who means to drop a column says so, or has read the definition.
+        // Only a caller that names the revision drops a column.
         var read = (await client.Tables.GetAsync("users", cancellation: Cancellation))!;
-        _ = await client.Tables.DefineAsync(
-            "users",
-            read with
-            {
-                Columns = [.. read.Columns!.Value.Where(column => column.Name != "sku")],
-            },
-            cancellation: Cancellation
+        var narrower = read with { Columns = [.. read.Columns!.Value.Where(column => column.Name != "sku")] };
+        var blind = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.Tables.ReplaceAsync("users", narrower, cancellation: Cancellation)
         );
+        var unchanged = new WriteOptions { When = Precondition.AtRevision(read.Revision!.Value) };
+        _ = await client.Tables.DefineAsync("users", narrower, unchanged, Cancellation);
+
+        // A build that still has the column does not bring it back.
+        var reviving = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.Tables.EnsureAsync("users", newer, Cancellation)
+        );
+        Assert.Equal(("table-conflict", "table-conflict"), (blind.Code, reviving.Code));
         Assert.Equal(
             ["name", "logins"],
             (await client.Tables.GetAsync("users", cancellation: Cancellation))!.Columns!.Value.Select(column =>
                 column.Name
             )
         );
-        _ = await client.Tables.ReplaceAsync(
-            "users",
-            new TableDefinition { Columns = [name.OrNull()] },
-            cancellation: Cancellation
-        );
-        Assert.Single((await client.Tables.GetAsync("users", cancellation: Cancellation))!.Columns!.Value);
     }
 
     [Theory]

@@ -185,7 +185,7 @@ public sealed class CrossingTests
 
         Assert.Equal("""{"n":1,"m":7}""", (await node.GetAsync($"{Rows}/a")).Text);
         Assert.Contains("""{"n":1,"m":7}""", (await node.GetAsync(Rows)).Text, StringComparison.Ordinal);
-        var refused = await node.SendAsync("PUT", Table, $$"""{"columns":[{"name":"n","type":"string"}]{{kind}}}""");
+        var refused = await node.TryRedefineAsync(Table, $$"""{"columns":[{"name":"n","type":"string"}]{{kind}}}""");
         Assert.Equal("table-conflict", refused.Code);
     }
 

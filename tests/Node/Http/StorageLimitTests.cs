@@ -138,7 +138,7 @@ public sealed class StorageLimitTests
         Assert.EndsWith("the row 'r' does not fit", rejected.Json.Text("detail"), StringComparison.Ordinal);
         await node.WriteAsync("PUT", Row, """{"n":1}""");
         await node.ExpectAsync(409, "PUT", Table, Shared(number));
-        Assert.Equal("2", (await node.ExpectAsync(200, "PUT", Table, Shared("0"))).Json.Text("version"));
+        Assert.Equal("3", (await node.ExpectAsync(200, "PUT", Table, Shared("0"))).Json.Text("version"));
     }
 
     [Fact]

@@ -97,8 +97,7 @@ public sealed class TableTests
         );
         await node.SendAsync("PUT", "/v1/tables/t/rows/k", """{"b":1.10,"a":"x"}""");
 
-        await node.SendAsync(
-            "PUT",
+        await node.RedefineAsync(
             "/v1/tables/t",
             """
             {"columns":[{"name":"c","type":"boolean","default":true},{"name":"a","type":"any"},{"name":"d","type":"string","nullable":true}]}
@@ -163,7 +162,7 @@ public sealed class TableTests
             : """{"a":"x"}""";
         Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t/rows/r", row)).Status);
 
-        var answer = await node.SendAsync("PUT", "/v1/tables/t", after);
+        var answer = await node.TryRedefineAsync("/v1/tables/t", after);
 
         Assert.Equal(
             (409, "table-conflict", "not-applied", field),

@@ -399,8 +399,7 @@ internal static class ShareCommand
             table,
             change,
             new WriteOptions(),
-            review: null,
-            replacesColumns: false,
+            mayNarrow: null,
             context.Cancellation
         );
         return changed is DefineResult.Defined

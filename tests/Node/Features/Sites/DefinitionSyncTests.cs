@@ -1,6 +1,7 @@
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Features.Sites;
@@ -17,7 +18,7 @@ public sealed class DefinitionSyncTests
         await CutAsync(eu, us);
         await us.SetAsync("1", """{"name":"ada"}""");
         await eu.WriteAsync("PUT", Table, With(""",{"name":"plan","type":"string","default":"free"}"""));
-        await eu.WriteAsync("PUT", Table, With(""",{"name":"plan","type":"string"}"""));
+        await eu.RedefineAsync(Table, With(""",{"name":"plan","type":"string"}"""));
         await eu.SetAsync("2", """{"name":"bob","plan":"gold"}""");
         await LinkAsync(eu, us);
         await us.SeesAsync("2", """{"name":"bob","plan":"gold"}""");
@@ -40,7 +41,7 @@ public sealed class DefinitionSyncTests
             eu,
             us
         );
-        await eu.WriteAsync("PUT", Table, $$"""{"sites":["eu","us"],"columns":[{{columns}}]}""");
+        await eu.RedefineAsync(Table, $$"""{"sites":["eu","us"],"columns":[{{columns}}]}""");
         await eu.SetAsync("1", row);
         await us.SeesAsync("1", row);
         await us.SetAsync("2", row);

@@ -1,5 +1,3 @@
-using System.Globalization;
-using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
@@ -12,14 +10,13 @@ public sealed class SharedColumnTests
     private const string Sum = """{"name":"n","type":"number","merge":"sum"}""";
     private const string Number = """{"name":"c","type":"number","default":0}""";
     private const string NumberAsSum = """{"name":"c","type":"number","default":0,"merge":"sum"}""";
-    private const string Text = """{"name":"c","type":"string","nullable":true}""";
     private const string Defaulted = """{"name":"c","type":"string","nullable":true,"default":"x"}""";
     private const string Time = """{"name":"c","type":"string","format":"date-time","nullable":true}""";
 
     [Fact]
-    public async Task Protected_column_becomes_no_sum_past_a_concurrent_long_number()
+    public async Task Column_becomes_no_sum_past_a_concurrent_long_number()
     {
-        await using var eu = await StartAsync("eu", static options => options with { ProtectColumns = true });
+        await using var eu = await StartAsync("eu");
         await WriteLongNumberLateAsync(eu);
 
         var rejected = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared(Sum));
@@ -30,59 +27,21 @@ public sealed class SharedColumnTests
     }
 
     [Fact]
-    public async Task Unprotected_sum_warns_of_a_concurrent_long_number()
+    public async Task Restored_sum_warns_while_a_site_has_never_responded()
     {
+        const string Warning = "if c existed before and was not a sum, an old value with more than 1,000 digits";
         await using var eu = await StartAsync("eu");
-        await WriteLongNumberLateAsync(eu);
+        await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Number}"));
+        await eu.RedefineAsync(Table, Shared(Sum));
 
-        var shared = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared(Sum));
-
-        Assert.Equal(2, shared.Json.GetProperty("version").GetInt32());
-        var warning = Assert.Single(shared.Json.GetProperty("warnings").EnumerateArray()).GetString();
-        Assert.StartsWith("the row 'k' has just got a number", warning, StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public async Task Sum_with_an_unknown_outcome_warns_of_unchecked_rows()
-    {
-        await using var eu = await StartAsync("eu");
-        await WriteLongNumberLateAsync(eu);
-        var warning = $"rows written after revision {eu.Store.Applied.Revision} were not checked";
-        byte[] pending = [];
-        eu.Consensus.Answer = entry =>
-        {
-            var isDefinition = entry.Span.IndexOf("\"columns\""u8) >= 0;
-            pending = isDefinition ? entry.ToArray() : pending;
-            return isDefinition ? new Proposal.Unknown("no majority") : null;
-        };
-
-        var unknown = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared(Sum));
-        eu.Consensus.Apply(pending.AsMemory());
-
-        Assert.Equal("commit-timeout", unknown.Code);
-        Assert.Contains(warning, unknown.Text, StringComparison.Ordinal);
-        Assert.Contains(eu.Logged.Lines, line => line.Contains(warning, StringComparison.Ordinal));
-        var changedAt = long.Parse((await eu.GetAsync(Table))["ETag"]!.Trim('"'), CultureInfo.InvariantCulture);
-        Assert.Equal("""{"n":1e2000}""", (await eu.GetAsync($"{Table}/rows/k?rev={changedAt - 1}")).Text);
-    }
-
-    [Theory]
-    [InlineData(Text, Time, "old values of c that have not been replicated yet")]
-    [InlineData(Number, NumberAsSum, "if c existed before and was not a sum, an old value with more than 1,000 digits")]
-    public async Task Restored_column_warns_of_values_that_may_differ(string dropped, string restored, string warning)
-    {
-        await using var eu = await StartAsync("eu");
-        await eu.WriteAsync("PUT", Table, Shared($"{Sum},{dropped}"));
-        await eu.WriteAsync("PUT", Table, Shared(Sum));
-
-        var response = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared($"{Sum},{restored}"));
+        var response = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared($"{Sum},{NumberAsSum}"));
         await eu.WriteAsync("DELETE", $"{Table}/columns/c");
         eu.Logged.Clear();
-        var addedAlone = await eu.SendAsync("PUT", $"{Table}/columns/c?wait=60s", restored, "Idempotency-Key: a");
-        var replayed = await eu.SendAsync("PUT", $"{Table}/columns/c?wait=60s", restored, "Idempotency-Key: a");
+        var addedAlone = await eu.SendAsync("PUT", $"{Table}/columns/c?wait=60s", NumberAsSum, "Idempotency-Key: a");
+        var replayed = await eu.SendAsync("PUT", $"{Table}/columns/c?wait=60s", NumberAsSum, "Idempotency-Key: a");
 
-        Assert.Contains(warning, response.Text, StringComparison.Ordinal);
-        var unnamed = warning.Replace("f c", "f this column", StringComparison.Ordinal);
+        Assert.Contains(Warning, response.Text, StringComparison.Ordinal);
+        var unnamed = Warning.Replace("f c", "f this column", StringComparison.Ordinal);
         Assert.Contains(unnamed, addedAlone["Warning"], StringComparison.Ordinal);
         Assert.Contains(unnamed, replayed["Warning"], StringComparison.Ordinal);
         Assert.Single(eu.Logged.Lines, line => line.Contains(unnamed, StringComparison.Ordinal));
@@ -103,9 +62,9 @@ public sealed class SharedColumnTests
     }
 
     [Fact]
-    public async Task Protected_column_is_restored_with_its_default_and_not_as_a_time()
+    public async Task Column_is_restored_with_its_default_and_not_as_a_time()
     {
-        await using var eu = await StartAsync("eu", static options => options with { ProtectColumns = true });
+        await using var eu = await StartAsync("eu");
         await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Defaulted}"));
         await eu.WriteAsync("DELETE", $"{Table}/columns/c");
         await eu.SetAsync("k", """{"n":1}""");
@@ -117,12 +76,10 @@ public sealed class SharedColumnTests
         Assert.Equal("""{"n":1,"c":"x"}""", (await eu.GetAsync($"{Table}/rows/k")).Text);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task Dropped_column_returns_as_a_sum_only_if_its_numbers_fit(bool protects)
+    [Fact]
+    public async Task Dropped_column_returns_as_a_sum_only_if_its_numbers_fit()
     {
-        await using var eu = await StartAsync("eu", options => options with { ProtectColumns = protects });
+        await using var eu = await StartAsync("eu");
         await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Number}"));
         await eu.SetAsync("long", $$"""{"n":1,"c":{{new string('9', 1001)}}}""");
         await eu.SetAsync("short", """{"n":1,"c":7}""");
@@ -136,12 +93,10 @@ public sealed class SharedColumnTests
         Assert.Equal("""{"n":1,"c":7}""", (await eu.GetAsync($"{Table}/rows/short")).Text);
     }
 
-    [Theory]
-    [InlineData(true, 409)]
-    [InlineData(false, 200)]
-    public async Task Large_table_rejects_a_restored_sum_or_warns(bool protects, int status)
+    [Fact]
+    public async Task Large_table_rejects_a_restored_sum_too()
     {
-        await using var eu = await StartAsync("eu", options => options with { ProtectColumns = protects });
+        await using var eu = await StartAsync("eu");
         await eu.WriteAsync("PUT", Table, Shared($"{Sum},{Number}"));
         await eu.SetAsync("long", $$"""{"n":1,"c":{{new string('9', 1001)}}}""");
         foreach (var keys in Enumerable.Range(0, 10_000).Chunk(1000))
@@ -156,7 +111,7 @@ public sealed class SharedColumnTests
 
         var response = await eu.SendAsync("PUT", $"{Table}?wait=60s", Shared($"{Sum},{NumberAsSum}"));
 
-        Assert.Equal(status, response.Status);
+        Assert.Equal(409, response.Status);
         Assert.Contains("1,000 digits", response.Text, StringComparison.Ordinal);
     }
 

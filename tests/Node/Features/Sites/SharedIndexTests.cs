@@ -42,7 +42,7 @@ public sealed class SharedIndexTests
         await ShareAsync($$"""{"columns":[{{Column}},{{Other}}],"sites":["eu","us"]}""", eu, us);
         await us.IndexAsync("s", unique: false, "s");
 
-        await eu.WriteAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{Other}}],"sites":["eu","us"]}""");
+        await eu.RedefineAsync("/v1/tables/t", $$"""{"columns":[{{Other}}],"sites":["eu","us"]}""");
         await eu.SetAsync("a", """{"n":1}""");
 
         await us.SeesAsync("a", """{"n":1}""");

@@ -92,11 +92,11 @@ public sealed class SiteWarningTests
         await using var us = await StartAsync("us");
         await ShareAsync(With("a"), eu, us);
         await us.SetAsync("job?ttl=1h", "{}");
-        await us.WriteAsync("PUT", $"{Table}?force=true", With("b"));
+        await us.RedefineAsync($"{Table}?force=true", With("b"));
         await us.WaitsAsync("definition", "the definitions differ");
         await eu.SetAsync("late", "{}");
 
-        await eu.WriteAsync("PUT", Table, With("b"));
+        await eu.RedefineAsync(Table, With("b"));
 
         await us.SeesAsync("late", """{"b":null}""");
         Assert.Contains("had been suspended", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
@@ -106,7 +106,7 @@ public sealed class SiteWarningTests
     }
 
     [Fact]
-    public async Task Definition_warns_when_it_hides_values_and_when_they_return()
+    public async Task Definition_warns_when_hidden_values_return()
     {
         const string Without = """{"columns":[{"name":"a","type":"number"}]}""";
         const string With = """{"columns":[{"name":"a","type":"number"},{"name":"n","type":"number","default":0}]}""";
@@ -114,34 +114,11 @@ public sealed class SiteWarningTests
         await node.WriteAsync("PUT", Table, With);
         await node.SetAsync("k", """{"a":1,"n":7}""");
 
-        var dropped = await node.SendAsync("PUT", Table, Without);
+        await node.RedefineAsync(Table, Without);
         var added = await node.SendAsync("PUT", Table, With);
 
-        Assert.Contains("the rows keep their values of n,", dropped.Text, StringComparison.Ordinal);
         Assert.Contains("rows still have values of n from before", added.Text, StringComparison.Ordinal);
-        Assert.Collection(
-            node.Logged.Lines,
-            line => Assert.Contains("was defined: the rows keep their values of n,", line, StringComparison.Ordinal),
-            line => Assert.Contains("was defined: rows still have values of n", line, StringComparison.Ordinal)
-        );
-    }
-
-    [Theory]
-    [InlineData("""{"name":"a","type":"any"}""", "narrows a,")]
-    [InlineData("""{"name":"a","type":"string","nullable":true}""", "narrows a,")]
-    [InlineData("""{"name":"a","type":"any","nullable":true},{"name":"b","type":"any"}""", "narrows b,")]
-    [InlineData("""{"name":"b","type":"any","nullable":true}""", "no longer has a,")]
-    public async Task Definition_warns_once_when_it_rejects_rows_that_fitted(string columns, string warning)
-    {
-        await using var node = await TestNode.LeaderAsync();
-        await node.WriteAsync("PUT", Table, """{"columns":[{"name":"a","type":"any","nullable":true}]}""");
-
-        var changed = await node.SendAsync("PUT", Table, $$"""{"columns":[{{columns}}]}""");
-        var repeated = await node.SendAsync("PUT", Table, $$"""{"columns":[{{columns}}]}""");
-
-        var only = Assert.Single(changed.Json.GetProperty("warnings").EnumerateArray());
-        Assert.Contains(warning, only.GetString(), StringComparison.Ordinal);
-        Assert.False(repeated.Json.TryGetProperty("warnings", out _));
+        Assert.Contains("was defined: rows still have", Assert.Single(node.Logged.Lines), StringComparison.Ordinal);
     }
 
     [Fact]

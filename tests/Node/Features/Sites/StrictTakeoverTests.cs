@@ -74,10 +74,10 @@ public sealed class StrictTakeoverTests
         await ShareAsync(With("a"), eu, us);
         await SeparateAsync(eu, us);
 
-        Assert.Equal("table-conflict", (await us.SendAsync("PUT", $"{Table}?force=true", With("b"))).Code);
+        Assert.Equal("table-conflict", (await us.TryRedefineAsync($"{Table}?force=true", With("b"))).Code);
 
         await RunAsync(us, "site failover eu --force --yes");
-        await us.WriteAsync("PUT", $"{Table}?force=true", With("b"));
+        await us.RedefineAsync($"{Table}?force=true", With("b"));
         await us.SetAsync("k", """{"b":1}""");
         await LinkAsync(eu, us);
         await eu.SeesAsync("k", """{"b":1}""");

@@ -21,8 +21,8 @@ public sealed class UnitedDefinitionsTests
     [InlineData("\"home\",\"home\":{\"\":\"eu\"}")]
     public async Task Site_that_is_not_the_owner_ensures_a_column_first(string rule)
     {
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync($$"""{"sites":["eu","us"],"columns":[],"conflicts":{{rule}} }""", eu, us);
 
         await EnsureAsync(us, "city");
@@ -52,8 +52,8 @@ public sealed class UnitedDefinitionsTests
     [Fact]
     public async Task Forced_failover_loses_no_change_of_either_site()
     {
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Two, eu, us);
         await SeparateAsync(eu, us);
         await EnsureAsync(eu, "phone");
@@ -79,8 +79,8 @@ public sealed class UnitedDefinitionsTests
     [InlineData(false, true)]
     public async Task Sites_that_both_sides_add_are_kept(bool euIsLost, bool euHearsFirst)
     {
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Two, eu, us);
         if (!euIsLost)
         {
@@ -108,9 +108,9 @@ public sealed class UnitedDefinitionsTests
     [Fact]
     public async Task Site_that_the_lost_owner_has_removed_stays_removed()
     {
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
-        await using var ap = await StartStrictAsync("ap");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
         await ShareAsync(Three, eu, us, ap);
         await Task.WhenAll(SeparateAsync(eu, us), SeparateAsync(eu, ap));
         await eu.WriteAsync("PUT", Table, Two);
@@ -159,8 +159,8 @@ public sealed class UnitedDefinitionsTests
     [InlineData("PUT", """{"type":"any","nullable":true}""", "1")]
     public async Task Contradiction_suspends_the_table_until_the_owner_ends_it(string verb, string? body, string shown)
     {
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Two, eu, us);
         await SeparateAsync(eu, us);
         await eu.WriteAsync("PUT", $"{Table}/columns/c", Number);
@@ -180,8 +180,8 @@ public sealed class UnitedDefinitionsTests
     [Fact]
     public async Task Column_that_a_site_never_had_stays_dropped_there()
     {
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(Two, eu, us);
         await SeparateAsync(eu, us);
         await EnsureAsync(eu, "gone");
@@ -201,8 +201,8 @@ public sealed class UnitedDefinitionsTests
     [InlineData(""","conflicts":"merge" """, """{"type":"number","default":0,"merge":"sum"}""")]
     public async Task Drop_wins_over_an_addition_that_would_show_its_values(string rule, string added)
     {
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync($$"""{"sites":["eu","us"],"columns":[]{{rule}} }""", eu, us);
         await SeparateAsync(eu, us);
         await eu.WriteAsync("PUT", $"{Table}/columns/c", Number);
@@ -236,11 +236,7 @@ public sealed class UnitedDefinitionsTests
         await EnsureAsync(eu, "c");
         await eu.SetAsync("k", """{"c":"secret"}""");
         await eu.WriteAsync("DELETE", $"{Table}/columns/c");
-        await eu.WriteAsync(
-            "POST",
-            $"{Table}/ensure",
-            """{"columns":[{"name":"c","type":"number","nullable":true}]}"""
-        );
+        await eu.WriteAsync("PUT", Table, Two[..^2] + """,{"name":"c","type":"number","nullable":true}]}""");
         await eu.WriteAsync("DELETE", $"{Table}/columns/c");
         await EnsureAsync(us, "c");
 
@@ -296,7 +292,7 @@ public sealed class UnitedDefinitionsTests
         await eu.SetAsync("k", """{"gone":"secret"}""");
         await HasColumnsAsync("n gone", us);
         await SeparateAsync(eu, us);
-        await eu.WriteAsync("PUT", Table, Two);
+        await eu.RedefineAsync(Table, Two);
         await RunAsync(us, "site failover eu --force --yes");
         await us.WriteAsync("DELETE", $"{Table}/columns/gone");
         await LinkAsync(eu, us);
@@ -321,7 +317,7 @@ public sealed class UnitedDefinitionsTests
         await HasColumnsAsync("n", us);
         await SeparateAsync(eu, us);
         await eu.WriteAsync("PUT", Table, with);
-        await eu.WriteAsync("PUT", Table, Without);
+        await eu.RedefineAsync(Table, Without);
         await eu.SetAsync("late", """{"n":1}""");
         await (isForced ? RunAsync(us, "site failover eu --force --yes") : Task.CompletedTask);
         await LinkAsync(eu, us);
@@ -365,7 +361,8 @@ public sealed class UnitedDefinitionsTests
 
         var rejected = await us.SendAsync(verb, Table + path, body);
 
-        Assert.Equal((409, true), (rejected.Status, rejected.Text.Contains("only eu", StringComparison.Ordinal)));
+        Assert.Equal(409, rejected.Status);
+        Assert.Matches("only eu|was dropped", rejected.Text);
         await us.SeesAsync("k", """{"other":null}""");
     }
 
@@ -488,9 +485,6 @@ public sealed class UnitedDefinitionsTests
         await us.SeesAsync("new", """{"n":1,"c":5}""");
         await us.SeesAsync("k", """{"n":1,"c":null}""");
     }
-
-    private static Task<TestNode> StartStrictAsync(string name) =>
-        StartAsync(name, static options => options with { StrictTakeover = true, ProtectColumns = true });
 
     private static string Wanted(string column) =>
         $$"""{"columns":[{"name":"{{column}}","type":"string","nullable":true}]}""";

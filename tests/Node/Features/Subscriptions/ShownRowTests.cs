@@ -30,7 +30,7 @@ public sealed class ShownRowTests : IAsyncLifetime
     [Fact]
     public async Task All_rows_have_the_columns_of_now()
     {
-        await _node.ExpectAsync(200, "PUT", Table, NewColumns);
+        await _node.RedefineAsync(Table, NewColumns);
         await _node.SubscribeAsync("""{"table":"users","from":0}""");
 
         Assert.Equal(Shown, (await _node.GetAsync($"{Table}/rows/u1")).Text);
@@ -45,7 +45,7 @@ public sealed class ShownRowTests : IAsyncLifetime
     [InlineData("DELETE", "", null)]
     public async Task Row_before_a_change_has_the_columns_of_that_time(string verb, string path, string? body)
     {
-        await _node.ExpectAsync(200, "PUT", Table, NewColumns);
+        await _node.RedefineAsync(Table, NewColumns);
         await _node.SubscribeAsync("""{"table":"users"}""");
         using var live = await FeedReader.OpenAsync(_node.Http, "?table=users");
 
@@ -74,7 +74,7 @@ public sealed class ShownRowTests : IAsyncLifetime
     public async Task Dropped_column_of_a_filter_pauses_and_skips_nothing()
     {
         await _node.SubscribeAsync("""{"table":"users","where":["salary:gt:0"]}""");
-        await _node.ExpectAsync(200, "PUT", Table, NewColumns);
+        await _node.RedefineAsync(Table, NewColumns);
         await _node.ExpectAsync(201, "PUT", $"{Table}/rows/u2", """{"name":"B"}""");
 
         Assert.Contains("salary", (await _node.StatusAsync()).Text("reason"), StringComparison.Ordinal);

@@ -61,12 +61,17 @@ public sealed class EarlierEffectsTests
     public async Task Table_change_that_fails_after_converting_rows_is_unknown(params string[] headers)
     {
         await using var node = await TestNode.LeaderAsync();
-        await node.SendAsync("PUT", "/v1/tables/t", """{"columns":[{"name":"at","type":"string"}]}""", Json);
+        var made = await node.SendAsync("PUT", "/v1/tables/t", """{"columns":[{"name":"at","type":"string"}]}""", Json);
         var row = await node.SendAsync("PUT", "/v1/tables/t/rows/a", """{"at":"2026-01-01T01:00:00+01:00"}""", Json);
         node.Consensus.Answer = _ => node.Store.Applied.Revision > row.Revision ? new Proposal.Overloaded() : null;
 
         const string Converted = """{"columns":[{"name":"at","type":"string","format":"date-time"}]}""";
-        var response = await node.SendAsync("PUT", "/v1/tables/t", Converted, [Json, .. headers]);
+        var response = await node.SendAsync(
+            "PUT",
+            "/v1/tables/t",
+            Converted,
+            [Json, $"If-Match: {made["ETag"]}", .. headers]
+        );
 
         Assert.Equal(("overloaded", "unknown"), (response.Code, response.Outcome));
     }

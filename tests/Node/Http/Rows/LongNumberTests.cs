@@ -95,7 +95,7 @@ public sealed class LongNumberTests
         var number = start + _nines;
         await using var node = await StartAsync(Table(""",{"name":"n","type":"number"}"""));
         await PutAsync(node, number);
-        await node.WriteAsync("PUT", "/v1/tables/t", Table(""));
+        await node.RedefineAsync("/v1/tables/t", Table(""));
         await node.WriteAsync(
             "PUT",
             "/v1/tables/t",

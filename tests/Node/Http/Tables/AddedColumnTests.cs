@@ -54,7 +54,7 @@ public sealed class AddedColumnTests
             """{"columns":[{"name":"n","type":"number"},{"name":"h","type":"string","nullable":true}]}"""
         );
         await node.SetAsync("a", $$"""{"n":1,"h":{{hidden}}}""");
-        await node.WriteAsync("PUT", Table, Before);
+        await node.RedefineAsync(Table, Before);
         await node.WriteAsync(
             "PUT",
             Table,

@@ -67,7 +67,7 @@ public sealed class ColumnChangeTests
         await using var node = await StartAsync();
         await node.WriteAsync("DELETE", S, null);
         await node.SetAsync("b", """{"n":2}""");
-        Assert.Equal(409, (await node.SendAsync("PUT", Table, $"{{{Both}}}")).Status);
+        Assert.Equal(409, (await node.TryRedefineAsync(Table, $"{{{Both}}}")).Status);
         await node.SetAsync("b", null);
         var tag = (await node.GetAsync(Table))["ETag"];
 
@@ -112,10 +112,9 @@ public sealed class ColumnChangeTests
         await node.SetAsync("b", """{"n":1,"s":"2027-03-01T11:00:00+01:00"}""");
         await node.WriteAsync("DELETE", S, null);
 
-        Assert.Contains("can convert", (await node.SendAsync("PUT", Table, asTime)).Text, StringComparison.Ordinal);
+        var rejected = await node.TryRedefineAsync(Table, asTime);
 
-        await node.SetAsync("b", null);
-        await node.WriteAsync("PUT", Table, asTime);
+        Assert.Contains("may still have plain strings", rejected.Text, StringComparison.Ordinal);
     }
 
     [Theory]

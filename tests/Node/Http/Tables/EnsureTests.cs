@@ -1,3 +1,5 @@
+using System.Text;
+using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.Sites;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
@@ -100,18 +102,88 @@ public sealed class EnsureTests
         );
     }
 
-    [Fact]
-    public async Task Dropped_required_column_returns_without_stopping_newer_writers()
+    [Theory, InlineData(true), InlineData(false)]
+    public async Task Dropped_or_omitted_column_returns_only_by_a_whole_definition(bool isDropped)
     {
         await using var node = await StartAsync("eu");
-        await EnsureAsync(node, Old);
-        await node.SetAsync("a", """{"n":1}""");
-        await node.WriteAsync("DELETE", $"{Table}/columns/n", null);
+        await EnsureAsync(node, New);
+        await node.SetAsync("a", Paid);
+        await (
+            isDropped
+                ? node.WriteAsync("DELETE", $"{Table}/columns/paid")
+                : node.RedefineAsync(Table, """{"columns":[{"name":"n","type":"number","nullable":true}]}""")
+        );
 
-        Assert.Equal("200 column-added n, column-widened n", await EnsureAsync(node, Old));
+        Assert.Equal("409 not-applied", await EnsureAsync(node, New, "?dry-run=true"));
+        Assert.Equal("409 not-applied", await EnsureAsync(node, New));
 
-        await node.SetAsync("b", "{}");
-        Assert.Equal("""{"n":1}""", (await node.GetAsync($"{Table}/rows/a")).Text);
+        await node.WriteAsync("PUT", Table, $"{{{New}}}");
+        Assert.Equal(Paid, (await node.GetAsync($"{Table}/rows/a")).Text);
+        Assert.Equal("200 ", await EnsureAsync(node, New));
+    }
+
+    [Fact]
+    public async Task Dropped_index_returns_only_if_it_is_created_on_its_own()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await EnsureAsync(node, $"{Old},{Unique}");
+        await node.WriteAsync("DELETE", $"{Table}/indexes/n");
+
+        Assert.Equal("409 not-applied", await EnsureAsync(node, Unique));
+
+        await node.IndexAsync("n", unique: true, "n");
+        Assert.Equal("200 ", await EnsureAsync(node, Unique));
+    }
+
+    /// <summary>A table with more than 1,000 rows is dropped by another kind of entry.</summary>
+    [Theory, InlineData(1), InlineData(1001)]
+    public async Task Dropped_names_are_forgotten_with_their_table(int rows)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.WriteAsync("POST", "/v1/tables/t2/ensure", $"{{{New}}}");
+        await node.WriteAsync("DELETE", "/v1/tables/t2/columns/paid");
+        await EnsureAsync(node, $"{New},{Unique}");
+        await node.WriteAsync("DELETE", $"{Table}/indexes/n");
+        await node.WriteAsync("DELETE", $"{Table}/columns/paid");
+        await node.FillAsync("r", rows, static _ => "{}");
+
+        var dropped = await node.SendAsync("DELETE", Table);
+
+        Assert.Equal(rows, dropped.Json.GetProperty("rows").GetInt32());
+        Assert.Equal("t2:column:paid"u8.ToArray(), Assert.Single(node.RowsOf(SystemTables.Dropped)).Key.ToArray());
+        Assert.Equal("201 table-created t, index-created n", await EnsureAsync(node, $"{New},{Unique}"));
+    }
+
+    [Fact]
+    public async Task New_table_ignores_the_stored_drops_of_an_earlier_one()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await ProposeAsync(node, Dropped("t:column:paid"), Dropped("t:index:n"));
+
+        Assert.Equal("201 table-created t, index-created n", await EnsureAsync(node, $"{Old},{Unique}"));
+        Assert.Equal("200 column-widened n, column-added paid", await EnsureAsync(node, New));
+
+        static Operation.Put Dropped(string key) =>
+            new(SystemTables.Dropped, Encoding.UTF8.GetBytes(key), "{}"u8.ToArray(), SystemTables.ContentType);
+    }
+
+    [Theory]
+    [InlineData("""{"name":"a","type":"any"}""", "a")]
+    [InlineData("""{"name":"a","type":"string","nullable":true}""", "a")]
+    [InlineData("""{"name":"a","type":"any","nullable":true},{"name":"b","type":"any"}""", "b")]
+    [InlineData("""{"name":"b","type":"any","nullable":true}""", "a")]
+    public async Task Table_that_was_never_ensured_is_narrowed_only_with_its_revision(string columns, string lost)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        var made = await node.SendAsync("PUT", Table, """{"columns":[{"name":"a","type":"any","nullable":true}]}""");
+        var narrower = $$"""{"columns":[{{columns}}]}""";
+
+        var blind = await node.SendAsync("PUT", Table, narrower);
+        var ofAnyRevision = await node.SendAsync("PUT", Table, narrower, "If-Match: *");
+        var deliberate = await node.SendAsync("PUT", Table, narrower, $"If-Match: {made["ETag"]}");
+
+        Assert.Equal((409, 409, 200), (blind.Status, ofAnyRevision.Status, deliberate.Status));
+        Assert.Contains($"would drop or narrow {lost}:", blind.Text, StringComparison.Ordinal);
     }
 
     [Theory, InlineData(""","format":"date-time" """, ""), InlineData("", ""","format":"date-time" """)]

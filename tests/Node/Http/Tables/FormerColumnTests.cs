@@ -171,7 +171,7 @@ public sealed class FormerColumnTests
     private static Task DefineAsync(TestNode node, string? x, string settings = "")
     {
         var more = x is null ? "" : $$""",{"name":"x",{{x}}}""";
-        return node.WriteAsync("PUT", Table, $$"""{"columns":[{"name":"n",{{Anything}}}{{more}}]{{settings}}}""");
+        return node.RedefineAsync(Table, $$"""{"columns":[{"name":"n",{{Anything}}}{{more}}]{{settings}}}""");
     }
 
     private static async Task<string> ShownAsync(TestNode node) =>

@@ -155,8 +155,7 @@ public sealed class TableModelTests
     }
 
     private static Task<Answer> DefineAsync(TestNode node, string table, List<ModelColumn> columns) =>
-        node.SendAsync(
-            "PUT",
+        node.TryRedefineAsync(
             $"/v1/tables/{table}",
             $"{{\"columns\":[{string.Join(',', columns.Select(column => column.Json))}]}}"
         );

@@ -35,7 +35,7 @@ internal static class IndexedTable
     }
 
     public static Task<Answer> DefineAsync(this TestNode node, string more = "") =>
-        node.SendAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{Columns}}{{more}}]}""");
+        node.TryRedefineAsync("/v1/tables/t", $$"""{"columns":[{{Columns}}{{more}}]}""");
 
     public static Task<Answer> IndexAsync(this TestNode node, string name, bool unique, params string[] columns) =>
         node.SendAsync(
