@@ -115,18 +115,19 @@ internal static class SiteProcedures
         await region.StartAsync();
     }
 
-    /// <summary>A home restarts while another site is down, and then takes that site's rows of one table.</summary>
+    /// <summary>A home restarts while another site is down, resumes, and takes that site's rows of one table.</summary>
     private static async Task TakeHomeAsync(World world)
     {
         var (eu, us, _) = world.Draw();
-        var force = World.Cast(world.Drill.Page(LostHome)["raftctl table home"], eu, us);
+        var page = world.Drill.Page(LostHome);
+        var force = World.Cast(page["raftctl table home"], eu, us);
         await world.Tables.SyncAsync(world.Regions);
         await Task.WhenAll(us.KillAsync(), eu.KillAsync());
         await eu.StartAsync();
         var early = await eu.SendAsync("PUT", SharedTables.PathOf(SharedTables.Accounts, $"{eu}/early"), "{}");
         world.Expect(early.Status == 503, $"{eu} writes its rows without having heard from {us}: {early}");
 
-        _ = await eu.RunAsync(force.Replace((eu.Name, Rows(eu))));
+        _ = await eu.RunAsync(page["raftctl site resume"]);
         await world.Tables.WriteAsync(eu);
         _ = await eu.RunAsync(force.Replace((eu.Name, Rows(us))));
         await world.Tables.PutAsync(eu, SharedTables.Accounts, $"{us}/taken");

@@ -94,6 +94,18 @@ public sealed class SiteReportTests
         Assert.Equal("the site us was rolled back", finding.What);
     }
 
+    [Theory]
+    [InlineData(null, false)]
+    [InlineData("it refuses", true)]
+    public void Doctor_names_site_resume_while_homes_wait(string? waits, bool warns)
+    {
+        var sites = new SiteList { Items = [new SiteInfo { Name = "us", Waits = waits }], Held = ["seats"] };
+        var finding = SiteChecks.Of(sites).Last();
+        Assert.Equal(warns ? Severity.Warning : Severity.Note, finding.Severity);
+        Assert.Contains("its own rows of seats", finding.What, StringComparison.Ordinal);
+        Assert.EndsWith("run 'raftctl site resume'.", SiteCommand.Lines(sites).Last(), StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Doctor_warns_of_the_link_the_backlog_and_the_clock() =>
         Assert.Equal(

@@ -138,6 +138,7 @@ public sealed partial class AccessTests : IDisposable
                 "DELETE /v1/sites/{name}",
                 "GET /v1/sites/{name}/changes",
                 "POST /v1/sites/{name}/compare",
+                "POST /v1/sites/{name}/resume",
                 "POST /v1/sites/{name}/failover",
                 "POST /v1/sites/{name}/failback",
                 "POST /v1/cluster/upgrade",

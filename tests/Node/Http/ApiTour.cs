@@ -133,6 +133,8 @@ internal static class ApiTour
         200 GET /v1/tables/s
         201 PUT /v1/tables/ended {"sites":["eu","us"]}
         200 PUT /v1/tables/ended {"sites":[]}
+        200 POST /v1/sites/eu/resume
+        409 POST /v1/sites/us/resume
         409 POST /v1/sites/us/failover
         409 POST /v1/sites/us/failback
         200 POST /v1/sites/us/failover?force=true

@@ -87,6 +87,35 @@ public sealed class ClientLeaseTests
         await us.SeesAsync("k", null);
     }
 
+    [Fact, Long]
+    public async Task Proxy_lease_takes_only_rows_that_its_site_shares()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await us.WriteAsync("PUT", "/v1/tables/own", "{}");
+        await us.WriteAsync("PUT", "/v1/tables/far", """{"sites":["us","ap"]}""");
+        await eu.SetAsync($"k?lease={await GrantAsync(eu, "1h")}", "{}");
+        await us.SeesAsync("k", "{}");
+        var proxy = (await us.GetAsync($"{Table}/rows/k"))["Raft-Lease"];
+        (string Verb, string Target, string Body)[] writes =
+        [
+            ("PUT", $"/v1/kv/a?lease={proxy}", "1"),
+            ("PUT", $"/v1/tables/own/rows/a?lease={proxy}", "{}"),
+            ("PUT", $"/v1/tables/far/rows/a?lease={proxy}", "{}"),
+            ("POST", "/v1/txn", $$"""{"then":[{"op":"put","key":"a","value":"1","lease":{{proxy}} }]}"""),
+            ("POST", "/v3/kv/put", $$"""{"key":"YQ==","lease":{{proxy}} }"""),
+        ];
+
+        foreach (var (verb, target, body) in writes)
+        {
+            Assert.Equal((target, 404), (target, (await us.SendAsync(verb, target, body)).Status));
+        }
+
+        Assert.Empty(us.RowsOf("kv").Concat(us.RowsOf("own")).Concat(us.RowsOf("far")));
+        await us.SetAsync($"other?lease={proxy}", "{}");
+    }
+
     /// <summary>Makes a lease that does not run out, however slow the machine is.</summary>
     private static async Task<long> GrantAsync(TestNode site, string ttl)
     {

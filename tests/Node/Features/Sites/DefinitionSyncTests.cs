@@ -62,7 +62,8 @@ public sealed class DefinitionSyncTests
         await us.SeesAsync("gone", "{}");
         await PartAsync(eu, us);
         await eu.WriteAsync("PUT", Table, Limited(20));
-        await us.WriteAsync("PUT", $"{Table}?force=true", Limited(30));
+        await us.TakeOwnershipAsync();
+        await us.WriteAsync("PUT", Table, """{"maxRows":30}""");
         await eu.SetAsync("gone", null);
         await eu.SetAsync("new", "{}");
         await LinkAsync(eu, us);
@@ -148,8 +149,8 @@ public sealed class DefinitionSyncTests
         us.Consensus.Proposing = transaction => longest = Math.Max(longest, transaction.Length);
         await eu.SetAsync("2", "{}");
         await us.SeesAsync("2", "{}");
-        Assert.InRange(longest, 1, 500);
-        Assert.DoesNotContain(us.RowsOf(SystemTables.Sites), row => row.Revision > before && row.Value.Length > 300);
+        Assert.InRange(longest, 1, 525);
+        Assert.DoesNotContain(us.RowsOf(SystemTables.Sites), row => row.Revision > before && row.Value.Length > 325);
 
         await CutAsync(eu, us);
         await UntilAsync(async () =>

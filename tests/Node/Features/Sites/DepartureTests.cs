@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using RaftCluster.Cli;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Features.Sites;
@@ -286,6 +288,50 @@ public sealed class DepartureTests
         await UntilAsync(async () => (await eu.SendAsync("PUT", Table, Unshared)).Status == 200);
         await HasSitesAsync(us, "");
         Assert.Single(us.RowsOf());
+    }
+
+    [Fact, Long]
+    public async Task New_leader_does_not_leave_before_it_has_heard_of_a_copy()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await eu.SetAsync("1", "{}");
+        await PartAsync(eu, us);
+        eu.Consensus.Lead();
+        var service = eu.Services.Get<SiteService>();
+        await Eventually.HoldsAsync(
+            "the link has started anew",
+            () => service.LinkOf("us") is { LastResponseAt: null }
+        );
+
+        var refusal = await SiteFailoverTests.RunAsync(eu, "table unshare t", ExitCodes.Rejected);
+
+        Assert.Contains("before us has responded", refusal, StringComparison.Ordinal);
+        await LinkAsync(eu, us);
+        await UntilAsync(async () => (await eu.SendAsync("PUT", Table, Unshared)).Status == 200);
+    }
+
+    [Theory, Long]
+    [InlineData(Unshared)]
+    [InlineData("{}")]
+    public async Task Third_site_does_not_leave_in_a_partition_that_it_has_not_noticed(string body)
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
+        await ShareAsync(Three, eu, us, ap);
+        using var silent = new TcpListener(IPAddress.Loopback, port: 0);
+        silent.Start();
+        await ap.WriteAsync("PUT", "/v1/sites/eu", $$"""{"urls":["http://{{silent.LocalEndpoint}}"]}""");
+        using var waiting = await silent.AcceptTcpClientAsync(TestContext.Current.CancellationToken);
+
+        var unchanged = $"If-Match: {(await ap.GetAsync(Table))["ETag"]}";
+        var rejected = await ap.SendAsync("PUT", Table, body, unchanged, "Raft-Wait: 1s");
+
+        // On a slow machine, the link has failed by now.
+        Assert.True(rejected.Code is "not-caught-up" or "table-conflict", rejected.Text);
+        Assert.Equal("eu us ap", await SitesAsync(ap));
     }
 
     [Fact]

@@ -1,9 +1,10 @@
+using RaftCluster.Cli;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Sites;
-using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
+using Answer = RaftCluster.Tests.Node.Http.Answer;
 
 namespace RaftCluster.Tests.Node.Features.Sites;
 
@@ -29,25 +30,13 @@ public sealed class DiskCopyTests
         await us.SetAsync("ada", Value);
 
         await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(copy));
-        await copy.SetAsync("bob", Value);
+        await UntilAsync(async () => (await copy.SendAsync("PUT", $"{Table}/rows/bob", Value)).Status is 200 or 201);
     }
 
     [Fact, Long]
-    public async Task Restarted_site_that_its_home_cannot_reach_still_writes_there()
+    public async Task Home_accepts_only_the_cluster_at_the_sites_address()
     {
         await using var eu = await StartOnAsync("eu", []);
-        var disk = await StopAfterAsync(eu, "eu", static _ => Task.CompletedTask);
-
-        await using var us = await StartOnAsync("us", disk);
-
-        await us.SetAsync("ada", Value);
-        Assert.Empty(await eu.WarningsAsync());
-    }
-
-    [Fact, Long]
-    public async Task Strict_takeover_accepts_only_the_cluster_at_the_sites_address()
-    {
-        await using var eu = await StartOnAsync("eu", [], static options => options with { StrictTakeover = true });
         var disk = await StopAfterAsync(eu, "eu", static _ => Task.CompletedTask);
         await using var copy = await StartOnAsync("us", disk);
         await copy.WriteAsync("PUT", "/v1/kv/started", "1");
@@ -62,8 +51,8 @@ public sealed class DiskCopyTests
     [Fact, Long]
     public async Task Unreachable_site_writes_after_an_election_but_its_copy_does_not()
     {
-        await using var eu = await StartOnAsync("eu", [], static options => options with { StrictTakeover = true });
-        await using var us = await StartOnAsync("us", [], Strict);
+        await using var eu = await StartOnAsync("eu", []);
+        await using var us = await StartOnAsync("us", []);
         await us.WhenRowsAsync("the site has a run", () => OwnOf(us)?.Run is not null);
         await ShareHomeAsync("eu", eu, us);
         await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(eu));
@@ -72,16 +61,14 @@ public sealed class DiskCopyTests
         await us.WhenRowsAsync("the new leader has written", () => OwnOf(us).RunTerm == us.Consensus.LedTerm);
 
         await us.SetAsync("bob", Value);
-        await using var copy = await StartOnAsync("us", us.Consensus.CopyLog(), Strict);
+        await using var copy = await StartOnAsync("us", us.Consensus.CopyLog());
         await copy.WriteAsync("PUT", "/v1/kv/started", "1");
         var rejected = await copy.SendAsync("PUT", Ada, Value);
         Assert.Equal(("not-home", 404), (rejected.Code, (await eu.GetAsync(Ada)).Status));
     }
 
-    [Theory, Long]
-    [InlineData(true, 404)]
-    [InlineData(false, 200)]
-    public async Task Copy_without_a_leader_forwards_writes_unless_it_is_strict(bool isStrict, int statusAtHome)
+    [Fact, Long]
+    public async Task Copy_without_a_leader_forwards_no_write()
     {
         await using var eu = await StartOnAsync("eu", []);
         var disk = await StopAfterAsync(eu, "eu", static _ => Task.CompletedTask);
@@ -89,19 +76,17 @@ public sealed class DiskCopyTests
         await using var copy = await TestNode.StartAsync(
             member,
             [member],
-            options => Strict(options) with { Site = "us", StrictTakeover = isStrict },
+            static options => options with { Site = "us" },
             beforeListening: consensus => consensus.StartOn(disk)
         );
 
-        await UntilAsync(async () =>
-        {
-            await copy.SendAsync("PUT", Ada, Value);
-            return (await eu.GetAsync(Ada)).Status == statusAtHome;
-        });
+        var rejected = await copy.SendAsync("PUT", Ada, Value, "Raft-Wait: 3s");
+
+        Assert.Equal((503, 404), (rejected.Status, (await eu.GetAsync(Ada)).Status));
     }
 
     [Fact, Long]
-    public async Task Strict_home_that_is_cut_off_grants_no_key_twice()
+    public async Task Home_that_is_cut_off_grants_no_key_twice()
     {
         await using var eu = await StartOnAsync("eu", []);
         var disk = await StopAfterAsync(
@@ -114,7 +99,7 @@ public sealed class DiskCopyTests
             }
         );
         await eu.WriteAsync("DELETE", "/v1/sites/us");
-        await using var us = await StartOnAsync("us", disk, Strict);
+        await using var us = await StartOnAsync("us", disk);
 
         var cutOff = await us.SendAsync("PUT", Ada, "{}", ["If-None-Match: *"]);
         await LinkAsync(eu, us);
@@ -125,11 +110,50 @@ public sealed class DiskCopyTests
     }
 
     [Fact, Long]
-    public async Task Strict_home_returns_to_its_origin_after_a_restart()
+    public async Task Resume_releases_all_tables_and_takes_no_home()
+    {
+        const string Other = "/v1/tables/u";
+        const string Homes = """{"":"us","eu/":"eu"}""";
+        await using var eu = await StartOnAsync("eu", []);
+        (long, byte[])[] disk;
+        await using (var first = await StartOnAsync("us", []))
+        {
+            await first.WriteAsync("PUT", Other, $$"""{"sites":["us","eu"],"conflicts":"home","home":{{Homes}} }""");
+            await ShareHomeAsync("us", eu, first);
+            await PartAsync(eu, first);
+            disk = first.Consensus.CopyLog();
+        }
+
+        await using var us = await StartOnAsync("us", disk);
+        var listed = await SiteFailoverTests.RunAsync(us, "site list", ExitCodes.Unavailable);
+        Answer[] waiting =
+        [
+            await us.SendAsync("PUT", Ada, Value),
+            await us.SendAsync("DELETE", $"{Table}/rows?all=true"),
+        ];
+
+        await SiteFailoverTests.RunAsync(us, "site resume");
+
+        Assert.Contains("its own rows of t, u until", listed, StringComparison.Ordinal);
+        Assert.All(waiting, static one => Assert.Equal((503, "not-home"), (one.Status, one.Code)));
+        Assert.All(waiting, static one => Assert.Contains("raftctl site resume", one.Text, StringComparison.Ordinal));
+        await us.SetAsync("ada", Value);
+        await us.WriteAsync("PUT", $"{Other}/rows/ada", Value);
+        Assert.Equal(Homes, (await us.GetAsync(Other)).Json.GetProperty("home").GetRawText());
+        Assert.Equal("not-home", (await us.SendAsync("PUT", $"{Other}/rows/eu%2F1", Value, "Raft-Site: here")).Code);
+
+        // An election does not bring the wait back.
+        us.Consensus.Lead();
+        await us.WhenRowsAsync("the new leader has written", () => OwnOf(us).RunTerm == us.Consensus.LedTerm);
+        Assert.Empty((await us.GetAsync("/v1/sites")).Json.GetProperty("held").EnumerateArray());
+    }
+
+    [Fact, Long]
+    public async Task Home_returns_to_its_origin_after_a_restart()
     {
         await using var eu = await StartOnAsync("eu", []);
         var disk = await StopAfterAsync(eu, "us", static _ => Task.CompletedTask);
-        await using var us = await StartOnAsync("us", disk, Strict);
+        await using var us = await StartOnAsync("us", disk);
 
         await UntilAsync(async () => (await us.SendAsync("PUT", Ada, Value)).Status == 201);
 
@@ -140,10 +164,10 @@ public sealed class DiskCopyTests
     [Theory, Long]
     [InlineData(true, 201)]
     [InlineData(false, 503)]
-    public async Task Idle_strict_home_waits_after_a_failover_unless_the_leader_had_decided(bool decided, int status)
+    public async Task Idle_home_waits_after_a_failover_unless_the_leader_had_decided(bool decided, int status)
     {
         await using var eu = await StartOnAsync("eu", []);
-        await using var leader = await StartOnAsync("us", [], Strict);
+        await using var leader = await StartOnAsync("us", []);
         await ShareHomeAsync("us", eu, leader);
         await PartAsync(eu, leader);
         var disk = leader.Consensus.CopyLog();
@@ -158,7 +182,7 @@ public sealed class DiskCopyTests
         await using var restarted = await TestNode.StartAsync(
             member,
             [member],
-            static options => Strict(options) with { Site = "us" },
+            static options => options with { Site = "us" },
             beforeListening: consensus =>
             {
                 consensus.EntryTime = NextTime;
@@ -174,9 +198,9 @@ public sealed class DiskCopyTests
     }
 
     [Fact]
-    public async Task Each_leader_of_a_strict_site_shows_its_decision()
+    public async Task Each_leader_of_a_site_shows_its_decision()
     {
-        await using var us = await StartOnAsync("us", [], Strict);
+        await using var us = await StartOnAsync("us", []);
 
         us.Consensus.Lead();
 
@@ -295,8 +319,6 @@ public sealed class DiskCopyTests
         Assert.Equal([false, false, true, true], positions.Select(position => LinkPosition.Differ(own, position)));
     }
 
-    private static NodeOptions Strict(NodeOptions options) => options with { StrictHomes = true };
-
     private static string Definition(string home) =>
         $$$"""{"sites":["us","eu"],"conflicts":"home","home":{"":"{{{home}}}"}}""";
 
@@ -348,14 +370,10 @@ public sealed class DiskCopyTests
         }
     }
 
-    private static async Task<TestNode> StartOnAsync(
-        string name,
-        (long, byte[])[] disk,
-        Func<NodeOptions, NodeOptions>? change = null
-    )
+    private static async Task<TestNode> StartOnAsync(string name, (long, byte[])[] disk)
     {
         var site = await TestNode.LeaderAsync(
-            options => (change?.Invoke(options) ?? options) with { Site = name },
+            options => options with { Site = name },
             prepare: node =>
             {
                 node.Consensus.EntryTime = NextTime;

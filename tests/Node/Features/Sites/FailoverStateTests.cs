@@ -330,7 +330,8 @@ public sealed class FailoverStateTests
 
         Assert.Contains("note     leases/t", report, StringComparison.Ordinal);
         Assert.Contains("note     lease/7000", report, StringComparison.Ordinal);
-        Assert.Contains("acquire pay with", await RunAsync(eu, "table home t p=us"), StringComparison.Ordinal);
+        var move = await RunAsync(eu, "table home t p=us", ExitCodes.Rejected);
+        Assert.Contains("the lock pay does not guard", move, StringComparison.Ordinal);
 
         Assert.DoesNotContain("too many to check", report, StringComparison.Ordinal);
         await Parallel.ForAsync(

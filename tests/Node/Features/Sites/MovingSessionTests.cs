@@ -191,7 +191,7 @@ public sealed class MovingSessionTests
     }
 
     [Fact]
-    public async Task Lost_unlisted_site_is_skipped_only_at_the_first_site()
+    public async Task Lost_unlisted_site_is_waited_for_until_it_is_forced_out()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
@@ -203,9 +203,11 @@ public sealed class MovingSessionTests
 
         var session = Of(await asia.SendAsync("PUT", "/v1/tables/other", """{"sites":["asia","eu"]}"""));
 
-        Assert.Equal(404, (await eu.GetAsync(Row, session)).Status);
+        Assert.Equal(503, (await eu.GetAsync(Row, session, Briefly)).Status);
+        Assert.Equal(503, (await us.GetAsync(Row, session, Briefly)).Status);
 
-        Assert.Equal(503, (await us.GetAsync(Row, session, "Raft-Wait: 300ms")).Status);
+        await eu.WriteAsync("POST", "/v1/sites/asia/failover?force=true");
+        Assert.Equal(404, (await eu.GetAsync(Row, session)).Status);
     }
 
     [Fact]
@@ -246,6 +248,40 @@ public sealed class MovingSessionTests
         Assert.Equal(503, (await us.GetAsync(Row, session, Briefly)).Status);
         await LinkAsync(eu, us);
         Assert.Equal("""{"v":2}""", (await us.GetAsync(Row, session)).Text);
+    }
+
+    [Fact, Long]
+    public async Task Added_site_is_waited_for_although_its_link_has_skipped_the_write()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var asia = await StartAsync("asia");
+        await ShareAsync(Two, eu, us);
+        await LinkAsync(eu, us, asia);
+        await PartAsync(eu, us);
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us","asia"],"conflicts":"record"}""");
+        await asia.HasTableAsync("t");
+        var session = Of(await asia.SendAsync("PUT", Row, """{"v":2}"""));
+        await ServingSiteTests.ConfirmAllAsync(asia, us);
+
+        Assert.Equal(503, (await us.GetAsync(Row, session, Briefly)).Status);
+        await LinkAsync(eu, us);
+        Assert.Equal("""{"v":2}""", (await us.GetAsync(Row, session, "Raft-Wait: 60s")).Text);
+    }
+
+    [Fact]
+    public async Task Session_from_a_site_that_was_never_linked_is_rejected()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var asia = await StartAsync("asia");
+        await ShareAsync(Two, eu, us);
+        var earlier = (await us.GetAsync(Row))["Raft-Session"];
+        var latest = Changed(Of(await asia.SendAsync("PUT", Table, Three)), static one => one with { ClusterId = 7 });
+
+        var rejected = await us.GetAsync(Row, latest + earlier);
+
+        Assert.Equal((400, "Raft-Session"), (rejected.Status, rejected.Field));
     }
 
     [Fact]
@@ -295,7 +331,7 @@ public sealed class MovingSessionTests
 
         await us.WriteAsync("DELETE", "/v1/sites/eu");
 
-        Assert.Equal(404, (await waiting).Status);
+        Assert.Equal((404, 404), ((await waiting).Status, (await us.GetAsync(Row, known)).Status));
         Assert.Equal("Raft-Session", (await us.GetAsync(Row, Changed(stranger, Unrelated))).Field);
     }
 

@@ -303,10 +303,8 @@ public sealed class ReturningSiteTests
         Assert.Equal(own.Id, OwnOf(us).Id);
     }
 
-    [Theory, Long]
-    [InlineData(false, "old")]
-    [InlineData(true, "new")]
-    public async Task Site_that_replaces_a_lost_one_skips_its_writes_on_request(bool skips, string first)
+    [Fact, Long]
+    public async Task Site_that_replaces_a_lost_one_skips_its_writes_until_a_replay()
     {
         await using var eu = await StartAsync("eu");
         await using (var lost = await StartAsync("us"))
@@ -317,14 +315,21 @@ public sealed class ReturningSiteTests
         }
 
         await eu.WriteAsync("DELETE", "/v1/sites/us");
-        await using var us = await StartAsync("us", options => options with { SkipsReplacedEvents = skips });
+        await using var us = await StartAsync("us");
         await us.WriteAsync("PUT", "/v1/subscriptions/jobs", "{}");
         await LinkAsync(eu, us);
         await us.SeesAsync("old", Ten);
         await us.SetAsync("new", Ten);
 
         var taken = await us.SendAsync("POST", "/v1/subscriptions/jobs/take?wait=1m");
-        Assert.Equal(first, taken.Json.GetProperty("events")[0].GetProperty("key").GetString());
+        Assert.Equal("new", taken.Json.GetProperty("events")[0].GetProperty("key").GetString());
+        await us.WriteAsync("POST", "/v1/subscriptions/jobs/replay", """{"from":0}""");
+        await UntilAsync(async () =>
+            (await us.SendAsync("POST", "/v1/subscriptions/jobs/take?wait=1s"))
+                .Json.GetProperty("events")
+                .EnumerateArray()
+                .Any(static one => one.GetProperty("key").GetString() == "old")
+        );
     }
 
     [Fact]

@@ -116,7 +116,7 @@ public sealed class ServingSiteTests
     }
 
     [Fact, Long]
-    public async Task Strict_homes_that_all_restart_while_they_lag_keep_serving()
+    public async Task Homes_that_all_restart_while_they_lag_keep_serving()
     {
         var logs = new List<(long Term, byte[] Entry)[]>();
         await using (var first = await StartAsync("eu"))
@@ -241,7 +241,7 @@ public sealed class ServingSiteTests
     }
 
     [Fact, Long]
-    public async Task Strict_home_restarts_without_the_site_that_was_forced_out()
+    public async Task Home_restarts_without_the_site_that_was_forced_out()
     {
         (long Term, byte[] Entry)[] log;
         await using (var stopped = await StartAsync("us"))
@@ -329,7 +329,7 @@ public sealed class ServingSiteTests
 
     private static Task<TestNode> RestartAsync((long Term, byte[] Entry)[] log, string name = "us") =>
         TestNode.LeaderAsync(
-            options => options with { Site = name, StrictHomes = true },
+            options => options with { Site = name },
             prepare: node =>
             {
                 node.Consensus.EntryTime = NextTime;

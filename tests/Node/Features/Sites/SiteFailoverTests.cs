@@ -292,7 +292,7 @@ public sealed class SiteFailoverTests
     public async Task Active_site_warns_of_rows_on_a_lease_of_its_standby()
     {
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StrictTakeover = true });
+        await using var us = await StartAsync("us");
         await ShareAsync(Newest, eu, us);
         await eu.SendAsync("POST", "/v3/lease/grant", """{"ID":7000,"TTL":3600}""");
         await eu.SetAsync("worker?lease=7000", "{}");
@@ -346,11 +346,11 @@ public sealed class SiteFailoverTests
     [InlineData("table home t a=us --force", false)]
     [InlineData("site remove eu --lost", false)]
     [InlineData("site remove eu --lost", true)]
-    public async Task Strict_takeover_waits_for_a_third_site_unless_that_is_lost(string takes, bool isThirdLost)
+    public async Task Forced_takeover_waits_for_a_third_site_unless_that_is_lost(string takes, bool isThirdLost)
     {
         const string Taken = """{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"us"}}""";
         await using var eu = await StartAsync("eu");
-        await using var us = await StartAsync("us", static options => options with { StrictTakeover = true });
+        await using var us = await StartAsync("us");
         await using var ap = await StartAsync("ap");
         await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu"}}""", eu, us, ap);
         await SeparateAsync(eu, us);
@@ -404,13 +404,15 @@ public sealed class SiteFailoverTests
         await using var us = await StartAsync("us");
         await using var ap = await StartAsync("ap");
         await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu"}}""", eu, us, ap);
+        await SeparateAsync(ap, eu);
+        await SeparateAsync(ap, us);
         await RunAsync(us, "site failover eu --yes");
+        await RunAsync(ap, "site failover eu --force --yes");
+        await LinkAsync(eu, us, ap);
         await ap.HasHomeAsync("us");
 
-        var plan = await RunAsync(ap, "site failover eu --force --yes");
         await RunAsync(ap, "site failback eu --yes");
 
-        Assert.Contains("replaces the failover to us", plan, StringComparison.Ordinal);
         await eu.HasHomeAsync("eu");
     }
 

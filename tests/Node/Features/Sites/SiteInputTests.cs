@@ -97,12 +97,14 @@ public sealed class SiteInputTests
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await ShareAsync("""{"sites":["eu","us","unheard"]}""", eu, us);
-        await CutAsync(eu, us);
+        await PartAsync(eu, us);
         await eu.WriteAsync("PUT", Path, Limited(10));
         await eu.WriteAsync("PUT", Path, Limited(20));
         await eu.SetAsync("1", "{}");
         Assert.Equal("table-conflict", (await us.SendAsync("PUT", Path, Limited(30))).Code);
-        await us.WriteAsync("PUT", $"{Path}?force=true", Limited(30));
+        Assert.Equal("table-conflict", (await us.SendAsync("PUT", $"{Path}?force=true", Limited(30))).Code);
+        await us.TakeOwnershipAsync();
+        await us.WriteAsync("PUT", Path, """{"maxRows":30}""");
         await LinkAsync(eu, us);
         await us.WaitsAsync("definition", "the definitions differ");
         await eu.WaitsAsync("definition", "the definitions differ");

@@ -32,12 +32,15 @@ public sealed class SiteSecurityTests : IDisposable
         await us.WriteAsync("PUT", "/v1/sites/eu", $$"""{"urls":["{{eu.Http.BaseAddress}}"]}""", Admin);
         await us.WaitsAsync("tls", "--site-ca", Admin);
 
-        File.Copy(In("eu/ca.crt"), In("next"));
-        File.Move(In("next"), In("us.ca"), overwrite: true);
+        Trust("us", "eu");
         await us.WaitsAsync("refused", "raftctl token create us --role site", Admin);
-        await GiveAsync(eu, "web", """{"role":"write","on":["other"]}""");
+        await GiveAsync(eu, "us", "web", """{"role":"write","on":["other"]}""");
         await us.WaitsAsync("refused", "the token 'web'", Admin);
-        var token = await GiveAsync(eu, "us", """{"role":"site"}""");
+        var token = await GiveAsync(eu, "us", "us", """{"role":"site"}""");
+
+        // A home takes forwarded writes only from a site that it can reach.
+        Trust("eu", "us");
+        await GiveAsync(us, "eu", "eu", """{"role":"site"}""");
         await TestSites.UntilAsync(async () =>
             (await us.SendAsync("PUT", "/v1/tables/t/rows/1", "{}", Admin)).Status is 200 or 201
         );
@@ -145,13 +148,20 @@ public sealed class SiteSecurityTests : IDisposable
         Assert.Equal("eu.secret", new SiteTokens(In("tokens")).Find("us"));
     }
 
-    private async Task<string> GiveAsync(TestNode eu, string name, string terms)
+    private void Trust(string site, string other)
     {
-        var token = (await eu.SendAsync("PUT", $"/v1/tokens/{name}", terms, Admin))
+        File.Copy(In($"{other}/ca.crt"), In("next"));
+        File.Move(In("next"), In($"{site}.ca"), overwrite: true);
+    }
+
+    /// <summary>Creates a token at one site, and makes it that of another site's link.</summary>
+    private async Task<string> GiveAsync(TestNode issuer, string site, string name, string terms)
+    {
+        var token = (await issuer.SendAsync("PUT", $"/v1/tokens/{name}", terms, Admin))
             .Json.GetProperty("token")
             .GetString()!;
-        await File.WriteAllTextAsync(In("next"), $"eu {token}\n");
-        File.Move(In("next"), In("us.tokens"), overwrite: true);
+        await File.WriteAllTextAsync(In("next"), $"{TestSites.OwnOf(issuer).Name} {token}\n");
+        File.Move(In("next"), In($"{site}.tokens"), overwrite: true);
         return token;
     }
 

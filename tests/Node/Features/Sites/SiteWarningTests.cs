@@ -88,21 +88,22 @@ public sealed class SiteWarningTests
     [Fact, Long]
     public async Task Suspended_table_with_a_ttl_and_an_unheard_site_is_warned_of_as_a_gap()
     {
+        const string Limited = """{"maxRows":30}""";
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
-        await ShareAsync(With("a"), eu, us);
+        await ShareAsync("""{"sites":["eu","us","unheard"]}""", eu, us);
         await us.SetAsync("job?ttl=1h", "{}");
-        await us.RedefineAsync($"{Table}?force=true", With("b"));
+        await PartAsync(eu, us);
+        await us.TakeOwnershipAsync();
+        await us.WriteAsync("PUT", Table, Limited);
+        await LinkAsync(eu, us);
         await us.WaitsAsync("definition", "the definitions differ");
         await eu.SetAsync("late", "{}");
 
-        await eu.RedefineAsync(Table, With("b"));
+        await eu.WriteAsync("PUT", Table, Limited);
 
-        await us.SeesAsync("late", """{"b":null}""");
+        await us.SeesAsync("late", "{}");
         Assert.Contains("had been suspended", Assert.Single(await us.WarningsAsync()), StringComparison.Ordinal);
-
-        static string With(string column) =>
-            $$"""{"sites":["eu","us","unheard"],"columns":[{"name":"{{column}}","type":"number","nullable":true}]}""";
     }
 
     [Fact]

@@ -27,9 +27,13 @@ public sealed class StandbyTests
         await eu.WriteAsync("PUT", $"{Pair}/rows/timed?ttl=1h", One);
         await us.WhenResponseAsync("the row is here", $"{Pair}/rows/timed", static row => row.Status == 200);
         await (hearsFirst ? Task.CompletedTask : SeparateAsync(eu, us));
-        await (hearsFirst ? Task.CompletedTask : SeparateAsync(eu, ap));
+
+        // A site that has heard of the first failover rejects a second one.
+        await SeparateAsync(ap, eu);
+        await SeparateAsync(ap, us);
         await RunAsync(us, "site failover eu --force --yes");
         await RunAsync(ap, "site failover eu --force --yes");
+        await LinkAsync(us, ap);
         await MeetAsync(us, ap);
 
         await LinkAsync(eu, us, ap);

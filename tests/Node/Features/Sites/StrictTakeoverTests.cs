@@ -1,11 +1,10 @@
 using RaftCluster.Cli;
-using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.SiteFailoverTests;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
 namespace RaftCluster.Tests.Node.Features.Sites;
 
-/// <summary>What <c>--strict-takeover</c> rejects, and how an operator then proceeds.</summary>
+/// <summary>The takeovers that a site rejects, and how an operator then proceeds.</summary>
 public sealed class StrictTakeoverTests
 {
     private const string Guarded = "/v1/locks/pay?ttl=1h&guard-table=t&guard=pay";
@@ -17,8 +16,8 @@ public sealed class StrictTakeoverTests
     [InlineData("site remove eu --lost", true)]
     public async Task Home_moves_only_to_a_site_that_has_its_guards(string command, bool isLost)
     {
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""", eu, us);
         await eu.WriteAsync("PUT", Guarded);
         await RunAsync(eu, "table home t unguarded=us");
@@ -49,8 +48,8 @@ public sealed class StrictTakeoverTests
     public async Task Rejected_removal_of_a_lost_site_changes_no_table()
     {
         const string Homes = """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""";
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await eu.WriteAsync("PUT", "/v1/tables/a", Homes);
         await eu.WriteAsync("PUT", "/v1/tables/b", Homes);
         await ShareAsync(Homes, eu, us);
@@ -69,8 +68,8 @@ public sealed class StrictTakeoverTests
     [Fact, Long]
     public async Task Column_of_a_lost_owner_changes_only_after_its_failover()
     {
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
         await ShareAsync(With("a"), eu, us);
         await SeparateAsync(eu, us);
 
@@ -89,9 +88,9 @@ public sealed class StrictTakeoverTests
     [Fact, Long]
     public async Task Standby_is_forced_out_again_only_after_its_active_site()
     {
-        await using var eu = await StartStrictAsync("eu");
-        await using var us = await StartStrictAsync("us");
-        await using var ap = await StartStrictAsync("ap");
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await using var ap = await StartAsync("ap");
         await ShareAsync("""{"sites":["eu","us","ap"],"conflicts":"home","home":{"":"eu"}}""", eu, us, ap);
         await RunAsync(us, "site failover eu --yes");
         await ap.HasHomeAsync("us");
@@ -100,9 +99,7 @@ public sealed class StrictTakeoverTests
 
         Assert.Contains("has already failed over to us", rejection, StringComparison.Ordinal);
         await RunAsync(ap, "site failover us --force --yes");
-        await RunAsync(ap, "site failover eu --force --yes");
+        var plan = await RunAsync(ap, "site failover eu --force --yes");
+        Assert.Contains("replaces the failover to us", plan, StringComparison.Ordinal);
     }
-
-    private static Task<TestNode> StartStrictAsync(string name) =>
-        StartAsync(name, static options => options with { StrictTakeover = true });
 }

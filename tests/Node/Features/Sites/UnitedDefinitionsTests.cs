@@ -105,6 +105,45 @@ public sealed class UnitedDefinitionsTests
         Assert.Empty((await eu.WarningsAsync()).Concat(await us.WarningsAsync()));
     }
 
+    [Fact, Long]
+    public async Task Lists_of_sites_that_start_differently_are_united()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await SeparateAsync(eu, us);
+        await RunAsync(us, "site failover eu --force --yes");
+        await eu.WriteAsync("PUT", Table, """{"sites":["ap","eu","us"]}""");
+        await us.WriteAsync("PUT", Table, """{"sites":["us","eu","sa"]}""");
+
+        await LinkAsync(eu, us);
+
+        await HasSitesAsync(eu, "us eu sa ap");
+        await HasSitesAsync(us, "us eu sa ap");
+    }
+
+    [Fact, Long]
+    public async Task Too_many_added_sites_suspend_the_table_until_one_is_removed()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        await SeparateAsync(eu, us);
+        await RunAsync(us, "site failover eu --force --yes");
+        await eu.WriteAsync("PUT", Table, """{"sites":["eu","us","a","b","c","d"]}""");
+        await us.WriteAsync("PUT", Table, """{"sites":["eu","us","e","f","g"]}""");
+        await us.SetAsync("k", "{}");
+
+        await LinkAsync(eu, us);
+
+        await SaysAsync(eu, us, "more than 8");
+        await SaysAsync(us, eu, "At the table's owner, us, remove one");
+        Assert.Equal(("eu us a b c d", "eu us e f g"), (await SitesAsync(eu), await SitesAsync(us)));
+        await us.WriteAsync("PUT", Table, """{"sites":["eu","us","e","f"]}""");
+        await HasSitesAsync(eu, "eu us e f a b c d");
+        await eu.SeesAsync("k", "{}");
+    }
+
     [Fact]
     public async Task Site_that_the_lost_owner_has_removed_stays_removed()
     {

@@ -7,17 +7,14 @@ public sealed class ClusterSettingsTests
     [Theory]
     [InlineData("--replace-dead-voters 600s", "replace-dead-voters 10m", true)]
     [InlineData("--max-value 2048", "max-value 2KiB", true)]
-    [InlineData("--strict-homes", "strict-homes on", true)]
     [InlineData(
         "--profile production",
-        "strict-removal on;strict-addresses on;"
-            + "strict-homes on;strict-takeover on;max-write-work 5000;"
-            + "protect-columns on;unique-ids on",
+        "strict-removal on;strict-addresses on;" + "max-write-work 5000;" + "protect-columns on;unique-ids on",
         true
     )]
     [InlineData(
-        "--strict-homes=false --profile production --max-write-work 0",
-        "strict-removal on;strict-addresses on;" + "strict-takeover on;protect-columns on;unique-ids on",
+        "--profile production --max-write-work 0",
+        "strict-removal on;strict-addresses on;" + "protect-columns on;unique-ids on",
         true
     )]
     [InlineData("--webhook-allow b.example,a.example", "webhook-allow a.example,b.example", true)]

@@ -21,7 +21,6 @@ internal sealed class SimulatedSite
         History = new History((ulong)world.Random.NextInt64(), 1);
         Log = new SiteLog(this, sites.Network, world);
         Positions = new SeenPositions(sites, this);
-        HasStrictHomes = world.Chance(0.3);
         Backups = new SiteBackups(this, world, folder.Sub($"{name}-backups"));
         Nodes =
         [
@@ -44,9 +43,6 @@ internal sealed class SimulatedSite
     public SiteBackups Backups { get; }
 
     public SeenPositions Positions { get; }
-
-    /// <summary>The option <c>--strict-homes</c>.</summary>
-    public bool HasStrictHomes { get; }
 
     /// <summary>Its writes that other sites had when it last went back, until all sites are equal again.</summary>
     public List<(string Table, byte[] Key, Stamp Stamp)> OwedWrites { get; } = [];

@@ -54,7 +54,6 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
             ClusterId = site.History.ClusterId,
             Site = _sites.All.Count > 1 ? site.Name : null,
             SiteBacklog = _sites.Backlog,
-            StrictHomes = site.HasStrictHomes,
             Network = new HttpLink(_sites, _node, Time),
         };
         var leases = new LeaseService(Consensus, store, Time);

@@ -98,6 +98,15 @@ internal static class TestSites
         Assert.True(answer.Status is 200 or 201, answer.Text);
     }
 
+    /// <summary>Makes a site the table's owner, by forcing itself to the front of its sites.</summary>
+    public static async Task TakeOwnershipAsync(this TestNode site)
+    {
+        var (table, self) = (await site.GetAsync(Table), OwnOf(site).Name);
+        var sites = string.Join("\",\"", SitesOf(table).Split(' ').OrderBy(name => name != self));
+        var quota = table.Json.TryGetProperty("maxRows", out var rows) ? $",\"maxRows\":{rows.GetRawText()}" : "";
+        await site.WriteAsync("PUT", $"{Table}?force=true", $$"""{"sites":["{{sites}}"]{{quota}} }""");
+    }
+
     /// <summary>Writes a row of the table; null removes it.</summary>
     public static Task SetAsync(this TestNode site, string key, string? value) =>
         site.WriteAsync(value is null ? "DELETE" : "PUT", $"{Table}/rows/{key}", value);
