@@ -40,6 +40,14 @@ internal sealed record Failure(
                 "A write that was in progress may have been applied.",
                 Outcome.Unknown
             ),
+            OutcomeUnknownException { Code: MemberRemoval.InProgressCode } begun => new(
+                ExitCodes.OutcomeUnknown,
+                MemberRemoval.InProgressCode,
+                begun.Message,
+                "The member's partitions keep moving. Repeat the command to finish the removal, or cancel it with "
+                    + "'raftctl member set ID --weight N'.",
+                Outcome.Unknown
+            ),
             OutcomeUnknownException unknown => new(
                 ExitCodes.OutcomeUnknown,
                 unknown.Code ?? "outcome-unknown",

@@ -284,7 +284,7 @@ internal static class StatusCommand
                 ExitCodes.Unavailable,
                 "no-leader",
                 "no reachable node is the leader",
-                "A majority of the members must run and reach each other."
+                "A majority of the members must run and reach each other. A new cluster needs all of them."
             );
     }
 }

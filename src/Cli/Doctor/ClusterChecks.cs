@@ -224,8 +224,8 @@ internal static class ClusterChecks
                 check,
                 Node: null,
                 "no reachable node is the leader",
-                "A majority of the voters must be running and reach each other at their peer "
-                    + "addresses. If those have changed, start the nodes with the new --members. With "
+                "A majority of the voters, and for a new cluster all of them, must be running and reach each other at "
+                    + "their peer addresses. If those have changed, start the nodes with the new --members. With "
                     + "--failover manual, run 'raftctl failover' to elect a leader."
             );
             yield break;

@@ -73,6 +73,8 @@ internal static class RetryPolicy
             // waiting until the write has replicated to this site.
             (Attempt.Responded { Problem: { Outcome: Outcome.Applied, Retryable: true } }, CallKind.RepeatableWrite) =>
                 Verdict.Retry,
+            // The members are unchanged. The outcome may be unknown because a removal has begun to move partitions.
+            (Attempt.Responded { Problem: { Code: "change-in-progress", Retryable: true } }, _) => Verdict.Retry,
             (Attempt.Responded response, CallKind.Write) => AfterWrite(response),
             // Where a plain write's outcome stays unknown, a retry with the idempotency key finds it out.
             (Attempt.Responded response, CallKind.RepeatableWrite) => AfterWrite(response) switch

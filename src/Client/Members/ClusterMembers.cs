@@ -46,16 +46,18 @@ public sealed class ClusterMembers
             cancellation
         );
 
-    /// <summary>Removes a member. The node stops itself when it learns of its removal.</summary>
+    /// <summary>
+    /// Removes a member. The node stops itself when it learns of its removal. The call waits while the member's rows of
+    /// leaderless tables move to others. If it times out meanwhile, they keep moving, and the outcome is unknown.
+    /// </summary>
     /// <param name="id">The member.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> RemoveAsync(string id, CancellationToken cancellation = default) =>
         SendAsync(Change(HttpMethod.Delete, Target(id), body: []), cancellation);
 
     /// <summary>
-    /// Removes a member that is permanently lost, even one that had started to hand its rows over. Rows of tables
-    /// without a leader that only this member has are lost. A member that responds is removed as by
-    /// <see cref="RemoveAsync"/>.
+    /// Removes a member that is permanently lost. Rows of leaderless tables that only this member has are lost. A
+    /// member that responds is removed as by <see cref="RemoveAsync"/>.
     /// </summary>
     /// <param name="id">The member.</param>
     /// <param name="cancellation">Cancels the call.</param>

@@ -8,7 +8,7 @@ public sealed class PlacementCommandTests
 
     private const string Refusal = """
         {"title":"t","detail":"n4 still holds partitions","status":409,"code":"change-in-progress",
-        "outcome":"not-applied","retryable":false}
+        "outcome":"unknown","retryable":false}
         """;
 
     private const string Unknown = """
@@ -57,13 +57,9 @@ public sealed class PlacementCommandTests
     }
 
     [Theory]
-    [InlineData(true, ExitCodes.Rejected, "not-applied")]
-    [InlineData(false, ExitCodes.OutcomeUnknown, "unknown")]
-    public async Task Unanswered_removal_is_not_applied_only_if_it_still_waits(
-        bool stillWaits,
-        int code,
-        string outcome
-    )
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Unanswered_removal_names_a_member_only_if_it_still_waits(bool stillWaits)
     {
         await using var node = await FakeNode.StartAsync();
         using var polls = new SemaphoreSlim(0);
@@ -94,8 +90,34 @@ public sealed class PlacementCommandTests
             );
         var prompt = new Prompt { Endpoints = node.Url };
 
-        Assert.Equal(code, await prompt.RunAsync("member", "remove", "n4", "--timeout", "1m", "--json"));
-        Assert.Contains($"\"outcome\":\"{outcome}\"", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal(
+            ExitCodes.OutcomeUnknown,
+            await prompt.RunAsync("member", "remove", "n4", "--timeout", "1m", "--json")
+        );
+        Assert.Contains("\"outcome\":\"unknown\"", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal(stillWaits, prompt.Error.Contains("waits for n3", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Client_repeats_a_removal_that_has_begun()
+    {
+        await using var node = await FakeNode.StartAsync();
+        var asked = 0;
+        var retryable = Refusal.Replace("false", "true", StringComparison.Ordinal);
+        _ = node.On("GET", "/v1/cluster", 200, """{"id":"c","node":"n1","role":"leader","leader":null,"members":[]}""")
+            .Respond(
+                "DELETE",
+                "/v1/members/n4",
+                _ =>
+                    ++asked < 3
+                        ? (409, retryable, [("Content-Type", "application/problem+json")])
+                        : (200, """{"index":9,"committed":true,"members":[]}""", [])
+            );
+        var prompt = new Prompt { Endpoints = node.Url };
+
+        // With a timeout, the command itself repeats nothing.
+        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("member", "remove", "n4", "--timeout", "1m"));
+        Assert.Equal(3, asked);
     }
 
     private static string Placement(int moving, int held = 8, string waitsFor = "") =>

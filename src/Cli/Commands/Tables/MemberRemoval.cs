@@ -14,6 +14,8 @@ namespace RaftCluster.Cli;
 /// </remarks>
 internal sealed class MemberRemoval(CommandContext context, RaftClusterClient client, string id)
 {
+    internal const string InProgressCode = "change-in-progress";
+
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
@@ -38,10 +40,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         {
             return await client.Members.ListAsync(context.Cancellation);
         }
-        catch (RaftClusterException failed)
-            when (failed is OutcomeUnknownException or ClusterUnavailableException
-                && _progress is { WaitsFor: [_, ..] } polled
-            )
+        catch (RaftClusterException failed) when (IsUnanswered(failed) && _progress is { WaitsFor: [_, ..] } polled)
         {
             // The wait may have ended since that poll, and an attempt with an unknown outcome then removed the member.
             var current = failed is OutcomeUnknownException ? await PollAsync() : polled;
@@ -51,20 +50,21 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             }
 
             // Polling worked, so the leader is reachable. The last attempt timed out because the removal waits for
-            // these members, which is more useful to report than the timeout.
-            throw new RaftClusterException(
+            // these members, which is more useful to report than the timeout. The member's weight is 0 already.
+            var detail =
                 $"the removal of {id} waits for {string.Join(", ", blocked.WaitsFor)}: "
-                    + string.Join("; ", blocked.Warnings),
-                Outcome.NotApplied,
-                endpoint: null,
-                inner: failed
+                + string.Join("; ", blocked.Warnings);
+            throw new OutcomeUnknownException(
+                new Problem
+                {
+                    Status = 409,
+                    Code = InProgressCode,
+                    Detail = detail,
+                },
+                endpoint: null
             );
         }
-        catch (RaftClusterException failed)
-            when (failed is OutcomeUnknownException or ClusterUnavailableException
-                && _progress is { } progress
-                && !context.Json
-            )
+        catch (RaftClusterException failed) when (IsUnanswered(failed) && _progress is { } progress && !context.Json)
         {
             // The error says only that an attempt timed out. Tell the user how far the removal has come.
             await context.Terminal.Error.WriteLineAsync(
@@ -125,7 +125,11 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     /// handed off its rows, and the client retries until its timeout. Its last attempt may end in any of these ways.
     /// </summary>
     private static bool MayBeUnderWay(RaftClusterException failed) =>
-        failed is OutcomeUnknownException or ClusterUnavailableException or { Code: "change-in-progress" };
+        IsUnanswered(failed) || failed.Code == InProgressCode;
+
+    /// <summary>Whether the failure lacks the leader's own word on what the removal waits for.</summary>
+    private static bool IsUnanswered(RaftClusterException failed) =>
+        failed is (OutcomeUnknownException or ClusterUnavailableException) and not { Code: InProgressCode };
 
     private async Task<RemovalProgress?> PollAsync()
     {
