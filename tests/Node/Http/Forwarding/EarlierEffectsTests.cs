@@ -142,18 +142,23 @@ public sealed class EarlierEffectsTests
         Assert.Equal(("leader-not-changed", "unknown"), (response.Code, response.Outcome));
     }
 
-    [Fact]
-    public async Task Removal_that_waits_for_partitions_is_left_to_be_repeated()
+    [Theory]
+    [InlineData(true, "unknown")]
+    [InlineData(false, "not-applied")]
+    public async Task Removal_is_not_applied_only_before_its_partitions_move(bool hasBegun, string outcome)
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.AnswerToChange = static _ => new MembershipResponse.Rejected(
+        node.Consensus.AnswerToChange = _ => new MembershipResponse.Rejected(
             MembershipRejection.ChangeInProgress,
             "n2 still holds 3 partitions"
-        );
+        )
+        {
+            HasBegun = hasBegun,
+        };
 
         var response = await node.SendAsync("DELETE", "/v1/members/n2");
 
-        Assert.Equal(("change-in-progress", "not-applied"), (response.Code, response.Outcome));
+        Assert.Equal(("change-in-progress", outcome), (response.Code, response.Outcome));
         Assert.True(response.Json.GetProperty("retryable").GetBoolean());
         Assert.Equal("n2 still holds 3 partitions; n2 was not removed", response.Json.Text("detail"));
     }
