@@ -25,9 +25,18 @@ public sealed class MovedClusterTests
 
         // Each is now where another one was, and answers who looks for that one there.
         string[] ids = [.. cluster.Members.Select(member => member.Id)];
-        PeerAddress At(string id) => cluster.Members[(Array.IndexOf(ids, id) + 1) % ids.Length].Peer;
-        cluster.ListenAt = member => At(member.Id).ToEndPoint();
-        cluster.Tune = options => options with { AlternativeAddress = At };
+        Member Moved(Member member) =>
+            member with
+            {
+                Peer = cluster.Members[(Array.IndexOf(ids, member.Id) + 1) % ids.Length].Peer,
+            };
+        cluster.ListenAt = member => Moved(member).Peer.ToEndPoint();
+        cluster.Tune = options =>
+            options with
+            {
+                Self = Moved(options.Self),
+                EditedMembers = [.. cluster.Members.Select(Moved)],
+            };
         foreach (var id in ids)
         {
             await cluster.StartAsync(id);
@@ -36,7 +45,10 @@ public sealed class MovedClusterTests
         var leader = await cluster.LeaderAsync(Cancellation);
         await leader.WaitForAppliedAsync(written.Index, Cancellation);
         Assert.IsType<Proposal.Done>(
-            await leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.All, Cancellation)
+            await leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation)
         );
+
+        // After a restart, they would need their edits again.
+        Assert.All(cluster.Nodes, node => Assert.True(node.Core.Edits.ArePending));
     }
 }

@@ -120,10 +120,10 @@ public sealed class SetBackTests
     }
 
     [Fact]
-    public async Task Empty_majority_begins_no_cluster_when_all_voters_are_needed()
+    public async Task Empty_majority_begins_no_cluster()
     {
         await using var cluster = TestCluster.Make(3);
-        cluster.Tune = options => options with { NeedsAllToBootstrap = true, Failover = FailoverMode.Manual };
+        cluster.Tune = options => options with { Failover = FailoverMode.Manual };
         await cluster.StartAsync("n1");
         await cluster.StartAsync("n2");
         using var limit = new CancellationTokenSource(TestCluster.ElectionTimeout);
@@ -133,33 +133,22 @@ public sealed class SetBackTests
         await ElectAsync(cluster, "n1");
     }
 
-    [Theory]
-    [InlineData(3, 2, "without a response from n3.")]
-    [InlineData(1, 1, "with this node as its only voter")]
-    public async Task Bootstrap_warns_if_it_may_replace_a_cluster(int voters, int running, string warning)
+    [Fact]
+    public async Task Bootstrap_of_a_single_node_warns_that_it_may_replace_a_cluster()
     {
-        await using var cluster = TestCluster.Make(voters);
+        await using var cluster = TestCluster.Make(1);
         var log = new LogLines();
         cluster.Logging = log.Factory;
 
-        Assert.Contains(await RunAsync(), line => line.Contains(warning, StringComparison.Ordinal));
+        Assert.Contains(await RunAsync(), line => line.Contains("as its only voter", StringComparison.Ordinal));
         Assert.DoesNotContain(await RunAsync(), line => line.Contains("bootstrapping", StringComparison.Ordinal));
 
         async Task<List<string>> RunAsync()
         {
             log.Clear();
-            foreach (var member in cluster.Members.Take(running))
-            {
-                await cluster.StartAsync(member.Id);
-            }
-
+            await cluster.StartAsync("n1");
             await cluster.LeaderAsync(Token);
-            await Eventually.HoldsAsync("all may vote", () => cluster.Nodes.All(node => node.Core.Rebuild.IsComplete));
-            foreach (var id in cluster.Running)
-            {
-                await cluster.StopAsync(id);
-            }
-
+            await cluster.StopAsync("n1");
             return log.Lines;
         }
     }
@@ -256,40 +245,81 @@ public sealed class SetBackTests
         Assert.IsType<LeadershipResult.Rejected>(await cluster["n2"].FailOverAsync(Token));
     }
 
-    [Fact]
-    public async Task Old_copy_of_a_former_only_voter_does_not_stop_the_majority()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(20)]
+    public async Task Old_copy_of_a_former_only_voter_does_not_stop_the_majority(int writes)
     {
         await using var cluster = await StartManualAsync();
         await SetRoleOfOthersAsync(cluster, MemberRole.Learner);
         await WriteAsync(cluster, "first");
         await CopyAsync(cluster, "n1");
         await SetRoleOfOthersAsync(cluster, MemberRole.Voter);
-        var last = await WriteAsync(cluster, "second");
-        var term = cluster["n2"].Status.Term;
-        foreach (var id in cluster.Running)
-        {
-            await cluster.StopAsync(id);
-        }
+        await WriteAsync(cluster, "second");
+        await StopAllAsync(cluster);
 
-        // Each start of the only voter raises its term.
+        // Each start of the only voter raises its term, and its writes take its log past the change of the voters.
         SetBack(cluster, "n1");
         await cluster.StartAsync("n1");
         await cluster.StopAsync("n1");
         await cluster.StartAsync("n1");
-        Assert.True(cluster["n1"].Status.Term > term);
-        foreach (var id in (string[])["n2", "n3"])
+        for (var at = 0; at < writes; at++)
         {
-            var log = new LogLines();
-            cluster.Logging = log.Factory;
-            await cluster.StartAsync(id);
-            await log.WhenLoggedAsync("rejects n1 as the leader");
+            var leader = await cluster.LeaderAsync(Token);
+            Assert.IsType<Proposal.Done>(
+                await leader.ProposeAsync(TestCluster.Put("a", "1"), Durability.Quorum, Token)
+            );
         }
 
-        await ElectAsync(cluster, "n2");
+        // The first node that it meets needs no leader to expose it.
+        await cluster.StartAsync("n2");
+        var (code, why) = await cluster.Stopped("n1").WaitAsync(Token);
+        Assert.Equal(ExitCode.Corrupt, code);
+        Assert.Contains("is an old copy", why, StringComparison.Ordinal);
 
-        Assert.Equal(ExitCode.Corrupt, (await cluster.Stopped("n1").WaitAsync(Token)).Code);
-        await cluster["n3"].WaitForAppliedAsync(last + 1, Token);
+        await cluster.StartAsync("n3");
+        await ElectAsync(cluster, "n2");
+        Assert.IsType<Proposal.Done>(
+            await cluster["n2"].ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Token)
+        );
         Assert.False(cluster.Stopped("n2").IsCompleted || cluster.Stopped("n3").IsCompleted);
+    }
+
+    [Fact]
+    public async Task Leader_of_an_outdated_list_of_voters_is_rejected()
+    {
+        await using var cluster = await StartManualAsync();
+        await cluster.ChangeAsync(new MemberChange.Alter("n3") { Role = MemberRole.Learner }, Token);
+        await WriteAsync(cluster, "first");
+        await CopyAsync(cluster, "n2");
+        await CopyAsync(cluster, "n1");
+        await ElectAsync(cluster, "n1");
+        await cluster.ChangeAsync(new MemberChange.Alter("n3") { Role = MemberRole.Voter }, Token);
+        await WriteAsync(cluster, "second");
+        var term = cluster["n3"].Status.Term;
+        await StopAllAsync(cluster);
+
+        foreach (var id in (string[])["n1", "n2"])
+        {
+            SetBack(cluster, id);
+            await cluster.StartAsync(id);
+        }
+
+        // A leader of an earlier term would be rejected for its term alone.
+        await ElectAsync(cluster, "n1");
+        while (cluster["n1"].Status.Term <= term)
+        {
+            await cluster.StopAsync("n1");
+            await cluster.StartAsync("n1");
+            await ElectAsync(cluster, "n1");
+        }
+
+        var log = new LogLines();
+        cluster.Logging = log.Factory;
+        await cluster.StartAsync("n3");
+
+        await log.WhenLoggedAsync("rejects n1 as the leader");
+        Assert.False(cluster.Stopped("n3").IsCompleted);
     }
 
     [Fact]
@@ -340,6 +370,14 @@ public sealed class SetBackTests
         );
         await cluster.ElectFirstAsync("n1", Token);
         return cluster;
+    }
+
+    private static async Task StopAllAsync(TestCluster cluster)
+    {
+        foreach (var id in cluster.Running)
+        {
+            await cluster.StopAsync(id);
+        }
     }
 
     private static async Task ElectAsync(TestCluster cluster, string id) =>

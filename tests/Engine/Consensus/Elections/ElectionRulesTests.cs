@@ -270,38 +270,25 @@ public sealed class ElectionRulesTests
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void Empty_folders_begin_no_cluster_beside_a_voter_that_rejects(bool refuses)
-    {
-        var (rules, now) = (Rules(), _timeout * 2);
-        var poll = Assert.IsType<Step.SendPoll>(rules.Next(_new, now)).Poll;
-        poll.Add("n3", Ballot.Yes);
-        Assert.IsType<Step.Wait>(rules.Next(_new, now));
-
-        poll.Add("n1", refuses ? Ballot.No : Ballot.Unreachable);
-
-        Assert.Equal(!refuses, rules.Next(_new, now) is Step.Campaign);
-    }
-
-    [Theory]
-    [InlineData("n1", 0, true)]
-    [InlineData("n1", 0, false)]
-    [InlineData("n2", 2, true)]
-    [InlineData("n2", 2, false)]
-    public void Empty_folders_wait_for_a_far_voter_before_they_begin_a_cluster(string self, int timeouts, bool refuses)
+    [InlineData("n1", 0, "Yes")]
+    [InlineData("n1", 0, "Unreachable")]
+    [InlineData("n2", 2, "Yes")]
+    [InlineData("n2", 2, "No")]
+    [InlineData("n2", 2, "Unreachable")]
+    [InlineData("n2", 2, null)]
+    public void Empty_folders_begin_a_cluster_only_if_all_voters_agree(string self, int timeouts, string? third)
     {
         var (rules, asked) = (new ElectionRules(self, default, _timeout, () => 0), _timeout * timeouts);
         var poll = Assert.IsType<Step.SendPoll>(rules.Next(_new, asked)).Poll;
         poll.Add(poll.Others[0], Ballot.Yes);
         Assert.IsType<Step.Wait>(rules.Next(_new, asked + (_timeout * 1.9)));
 
-        if (refuses)
+        if (third is not null)
         {
-            poll.Add("n3", Ballot.No);
+            poll.Add("n3", Enum.Parse<Ballot>(third));
         }
 
-        Assert.Equal(!refuses, rules.Next(_new, asked + (_timeout * 2)) is Step.Campaign);
+        Assert.Equal(third == "Yes", rules.Next(_new, asked + (_timeout * 2)) is Step.Campaign);
     }
 
     [Fact]

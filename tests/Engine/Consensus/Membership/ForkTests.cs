@@ -178,27 +178,11 @@ public sealed class ForkTests
         Assert.Equal(ForkVerdict.None, await detector.JudgeAsync(claim).AsTask().WaitAsync(Cancellation));
     }
 
-    [Fact, Long]
-    public async Task Original_warns_before_it_follows_a_copy()
-    {
-        await using var cluster = await TestCluster.StartAsync(3);
-        await using var fork = TestCluster.Make(0);
-        await ForkAsync(cluster, fork, isRemoved: false);
-        var log = new LogLines();
-        cluster.Logging = log.Factory;
-
-        await cluster.StartAsync("n2");
-        await fork.StartAsync("n1");
-        await Eventually.HoldsAsync("n2 follows", () => cluster["n2"].Core.Callers.Find("n1") == fork.Members[0]);
-
-        Assert.Contains(log.Lines, line => line.StartsWith("accepting n1 at an address", StringComparison.Ordinal));
-    }
-
     [Theory, Long]
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(false, false)]
-    public async Task Strict_node_follows_a_move_only_if_it_is_confirmed(bool reachesWitness, bool isSpecified)
+    public async Task Node_follows_a_move_only_if_it_is_confirmed(bool reachesWitness, bool isEdited)
     {
         await using var cluster = await TestCluster.StartAsync(3);
         await using var fork = TestCluster.Make(0);
@@ -212,8 +196,9 @@ public sealed class ForkTests
             with: options =>
                 options with
                 {
-                    StrictAddresses = true,
-                    SpecifiedAddresses = isSpecified ? fork.Members : cluster.Members,
+                    // An entry that was there before confirms nothing, even if it names the caller.
+                    SpecifiedAddresses = fork.Members,
+                    EditedMembers = isEdited ? [fork.Members[0]] : [],
                     Route = Without(reachesWitness ? "n1" : "n3"),
                 }
         );
@@ -224,21 +209,21 @@ public sealed class ForkTests
             async () =>
             {
                 var failure = await Record.ExceptionAsync(() => link.ConfirmAsync(Cancellation).AsTask());
-                return reachesWitness || isSpecified
+                return reachesWitness || isEdited
                     ? failure is null
                     : failure is not null && cluster["n2"].Status.AddressProblem is not null;
             }
         );
-        Assert.True(reachesWitness || isSpecified || cluster["n2"].Core.Callers.Find("n1") == cluster.Members[0]);
+        Assert.True(reachesWitness || isEdited || cluster["n2"].Core.Callers.Find("n1") == cluster.Members[0]);
 
         // Nothing listens at the former address of n1.
         Func<Member, PeerAddress> Without(string id) => to => to.Id == id ? cluster.Members[0].Peer : to.Peer;
     }
 
     [Fact, Long]
-    public async Task Strict_node_is_rebuilt_after_all_other_founders_were_replaced()
+    public async Task Node_is_rebuilt_after_all_other_founders_were_replaced()
     {
-        await using var cluster = await TestCluster.StartAsync(3, options => options with { StrictAddresses = true });
+        await using var cluster = await TestCluster.StartAsync(3);
         var founders = cluster.Members;
         await cluster.JoinAsync("n4", Promotion.Auto, Cancellation);
         await cluster.JoinAsync("n5", Promotion.Auto, Cancellation);
@@ -267,7 +252,7 @@ public sealed class ForkTests
     [InlineData("corrupt")]
     public async Task Requested_rebuild_takes_a_node_out_of_a_copy(string what)
     {
-        await using var cluster = await TestCluster.StartAsync(3, options => options with { StrictAddresses = true });
+        await using var cluster = await TestCluster.StartAsync(3);
         await using var fork = TestCluster.Make(0);
         await ForkAsync(cluster, fork, isRemoved: false);
         var data = cluster.FolderOf("n3");
@@ -297,9 +282,9 @@ public sealed class ForkTests
     [Theory, Long]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Strict_node_accepts_added_voters_only_if_they_are_confirmed(bool hasJoin)
+    public async Task Node_accepts_added_voters_only_if_they_are_confirmed(bool hasJoin)
     {
-        await using var cluster = await TestCluster.StartAsync(3, options => options with { StrictAddresses = true });
+        await using var cluster = await TestCluster.StartAsync(3);
         await PutAsync(cluster, Durability.All);
         var founders = cluster.Members;
         await cluster.StopAsync("n3");
@@ -325,7 +310,7 @@ public sealed class ForkTests
                 options with
                 {
                     IdentifyAtJoin = () => hasJoin ? [Task.FromResult(current.Find("n4"))] : [],
-                    SpecifiedAddresses = hasJoin ? [] : [.. current.Current.Members.Select(one => one.Member)],
+                    EditedMembers = hasJoin ? [] : [.. current.Current.Members.Select(one => one.Member)],
                 }
         );
 
@@ -356,7 +341,7 @@ public sealed class ForkTests
         // A copy of n1 forms a majority with n3.
         var copy = TestCluster.NewMember("n1");
         fork.Name(copy, cluster.Members[1], cluster.Members[2]);
-        fork.Tune = options => options with { AlternativeAddress = id => id == "n1" ? copy.Peer : null };
+        fork.Tune = options => options with { EditedMembers = [copy] };
         foreach (var id in (string[])["n1", "n3"])
         {
             CopyDirectory(cluster.FolderOf(id), fork.FolderOf(id));

@@ -198,7 +198,10 @@ public sealed class MembershipTests
     {
         await using var cluster = TestCluster.Make(3);
         cluster.Tune = options => options with { ElectionTimeout = TimeSpan.FromMinutes(30) };
-        await using var network = await OneWayNetwork.StartAsync(cluster, cut: "n3");
+        await using var network = await OneWayNetwork.StartAsync(cluster);
+        network.Cut("n3");
+        await cluster.StopAsync("n1");
+        await cluster.StartAsync("n1", with: network.Route("n1"));
         Assert.IsType<LeadershipResult.Done>(await cluster["n1"].FailOverAsync(Cancellation));
         await WriteAsync(cluster["n1"], 1);
         var asked = cluster["n1"].ChangeMembersAsync(new MemberChange.Remove("n2"), Cancellation).AsTask();

@@ -16,52 +16,37 @@ public sealed class ReplicaGateTests
 
     private readonly HeldRows _rows = new();
 
-    private ReplicaGate _gate;
-    private bool _listens;
+    private readonly ReplicaGate _gate;
     private string? _warning;
 
-    public ReplicaGateTests() =>
-        _gate = new ReplicaGate(_rules, TimeProvider.System)
-        {
-            Handler = _rows,
-            IsListening = _ => Task.FromResult(_listens),
-        };
+    public ReplicaGateTests() => _gate = new ReplicaGate(_rules, TimeProvider.System) { Handler = _rows };
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    [Fact]
-    public async Task Young_leader_takes_no_member_for_dead()
+    [Theory]
+    [InlineData(null, 1, false)]
+    [InlineData(3, 3600, false)]
+    [InlineData(null, 3600, true)]
+    [InlineData(5, 3600, true)]
+    public async Task Promotion_or_demotion_takes_only_a_long_silence_for_death(int? silent, int ledFor, bool isDead)
     {
-        var refused = await AskAsync(_removal, lastContact: null, ledFor: TimeSpan.FromSeconds(1));
+        _rows.HoldsVotes = true;
+        var promotion = new MemberChange.Alter("n2") { Role = MemberRole.Voter };
+        var next = _members.With(_members.Find("n2")! with { Role = MemberRole.Voter });
+        TimeSpan? lastContact = silent is { } seconds ? TimeSpan.FromSeconds(seconds) : null;
 
-        Assert.Equal(MembershipRejection.ChangeInProgress, refused!.Reason);
-        Assert.StartsWith("n2 does not respond", refused.Detail, StringComparison.Ordinal);
-        Assert.Null(await AskAsync(_removal, lastContact: null, ledFor: _hour));
+        var refused = await AskAsync(promotion, lastContact, TimeSpan.FromSeconds(ledFor), next);
+
+        Assert.Equal(isDead, refused is null);
+        Assert.Null(_warning);
     }
 
-    [Fact]
-    public async Task Strict_removal_gives_up_an_unreachable_member_only_on_request()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Unreachable_member_is_given_up_only_on_request(bool hasBegunToLeave)
     {
-        var strict = new MembershipRules(contactTimeout: TimeSpan.FromSeconds(1), maxLag: 100) { StrictRemoval = true };
-        _gate = new ReplicaGate(strict, TimeProvider.System) { Handler = _rows, IsListening = _gate.IsListening };
-
-        var refused = await AskAsync(_removal, lastContact: _hour, ledFor: _hour);
-
-        Assert.Contains("--strict-removal", refused!.Detail, StringComparison.Ordinal);
-        Assert.Null(await AskAsync(_removal with { IsDead = true }, lastContact: _hour, ledFor: _hour));
-    }
-
-    [Fact]
-    public async Task Short_silence_is_no_death()
-    {
-        Assert.NotNull(await AskAsync(_removal, TimeSpan.FromSeconds(3), _hour));
-        Assert.Null(await AskAsync(_removal, TimeSpan.FromSeconds(5), _hour));
-    }
-
-    [Fact]
-    public async Task Paused_member_is_given_up_only_on_request_and_with_a_warning()
-    {
-        _listens = true;
+        _rows.HasBegunToLeave = hasBegunToLeave;
 
         var refused = await AskAsync(_removal, lastContact: _hour, ledFor: _hour);
 
@@ -70,21 +55,18 @@ public sealed class ReplicaGateTests
         Assert.Contains("without transferring its rows", _warning, StringComparison.Ordinal);
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Member_that_began_to_leave_is_given_up_only_on_request(bool underAnotherLeader)
+    [Fact, Long]
+    public async Task Placeholder_that_never_ran_is_removed_without_a_declaration()
     {
-        _rows.HasBegunToLeave = underAnotherLeader;
-        if (!underAnotherLeader)
-        {
-            Assert.NotNull(await AskAsync(_removal, lastContact: TimeSpan.FromTicks(-1), _hour));
-        }
+        await using var cluster = await TestCluster.StartAsync(1);
+        cluster["n1"].ReplicaNodes.ReplicaHandler = _rows;
+        var address = TestCluster.NewMember("n2");
+        var placeholder = address with { Id = UnstartedMember.NameOf(address.Peer) };
+        await cluster.ChangeAsync(new MemberChange.Add(placeholder, Promotion.Manual), Token);
 
-        var refused = await AskAsync(_removal, lastContact: _hour, ledFor: _hour);
+        var removed = await cluster.ChangeAsync(new MemberChange.Remove(placeholder.Id), Token);
 
-        Assert.Contains("raftctl member remove n2 --dead", refused!.Detail, StringComparison.Ordinal);
-        Assert.Null(await AskAsync(_removal with { IsDead = true }, lastContact: _hour, ledFor: _hour));
+        Assert.Null(removed.Configuration.Find(placeholder.Id));
     }
 
     [Fact]
@@ -154,13 +136,16 @@ public sealed class ReplicaGateTests
         var (log, cancellation) = (new LogLines(), TestContext.Current.CancellationToken);
         await using var cluster = TestCluster.Make(3);
         cluster.Logging = log.Factory;
-        foreach (var id in (string[])["n1", "n2"])
+        foreach (var member in cluster.Members)
         {
-            await cluster.StartAsync(id);
-            cluster[id].ReplicaNodes.ReplicaHandler = _rows;
+            await cluster.StartAsync(member.Id);
+            cluster[member.Id].ReplicaNodes.ReplicaHandler = _rows;
         }
 
-        await cluster.ChangeAsync(new MemberChange.Remove("n3"), cancellation);
+        await cluster.CountAsync();
+        await cluster.StopAsync("n3");
+
+        await cluster.ChangeAsync(new MemberChange.Remove("n3") { IsDead = true }, cancellation);
 
         var losses = log.Lines.FindAll(line => line.EndsWith("are lost", StringComparison.Ordinal));
         Assert.StartsWith("if n3 is removed", losses[0], StringComparison.Ordinal);
@@ -171,13 +156,14 @@ public sealed class ReplicaGateTests
     private async Task<MembershipResponse.Rejected?> AskAsync(
         MemberChange change,
         TimeSpan? lastContact,
-        TimeSpan ledFor
+        TimeSpan ledFor,
+        ClusterConfiguration? next = null
     )
     {
         var view = new MembershipView(_members, true, "n1", _ => new MemberHealth(lastContact, 0)) { LedFor = ledFor };
         var verdict = await _gate.WaitUntilReadyAsync(
             change,
-            _members.Without("n2"),
+            next ?? _members.Without("n2"),
             () => view,
             new CancellationToken(true)
         );
@@ -191,6 +177,8 @@ public sealed class ReplicaGateTests
         public bool HasBegunToLeave { get; set; }
 
         public WeightRestoration RestoresWeight { get; set; } = WeightRestoration.Committed;
+
+        public bool HoldsVotes { get; set; }
 
         public bool HasTables => true;
 
@@ -215,7 +203,7 @@ public sealed class ReplicaGateTests
         public string? TableThatNeeds(string node, IReadOnlyList<string> unreachable) => null;
 
         public ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation) =>
-            default;
+            new(isAlive && HoldsVotes ? "it has rows" : null);
 
         public ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation) => default;
 

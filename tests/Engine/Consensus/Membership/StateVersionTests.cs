@@ -26,6 +26,7 @@ public sealed class StateVersionTests
         await using var cluster = TestCluster.Make(3);
         await cluster.StartAsync("n1", with: Current);
         await cluster.StartAsync("n2", with: Current);
+        await cluster.StartAsync("n3", with: Current);
 
         var done = Assert.IsType<Proposal.Done>(await ProposeAsync(cluster, _ofNewest));
 
@@ -105,9 +106,9 @@ public sealed class StateVersionTests
     [Fact]
     public async Task Node_with_a_new_disk_does_not_take_a_cluster_with_data_for_new()
     {
-        await using var cluster = TestCluster.Make(3);
-        await cluster.StartAsync("n1");
-        await cluster.StartAsync("n2");
+        await using var cluster = await TestCluster.StartAsync(3);
+        await cluster.StopAsync("n3");
+        Directory.Delete(cluster.FolderOf("n3"), recursive: true);
         Assert.IsType<Proposal.Done>(await ProposeAsync(cluster, _put));
         await cluster.StartAsync("n3", with: Current);
         await cluster.CountAsync();

@@ -328,15 +328,15 @@ internal sealed class MemberSchedule(NodeCluster cluster, Random random)
     }
 
     /// <summary>
-    /// Whether a majority of the voters of a new node would be empty, and so would found another cluster by right.
+    /// Whether all voters of a new node would be empty, and so would found another cluster by right.
     /// <paramref name="empty"/> is that node, or null for the emptied one.
     /// </summary>
     private bool MayBootstrap(Member[] voters, Machine? empty, Member emptied) =>
         empty is not ({ IsWhole: true } or { HasExited: true })
-        && voters.Count(voter =>
+        && voters.Length > 0
+        && voters.All(voter =>
             voter == emptied || (cluster.MachineOf(voter) is { IsWhole: false } its && its.Member == voter)
-        )
-            > voters.Length / 2;
+        );
 
     /// <summary>Requires writes with only a majority healed, and then the right rows on every member.</summary>
     private async Task FinishAsync()

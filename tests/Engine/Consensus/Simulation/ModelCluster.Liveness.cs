@@ -29,7 +29,10 @@ internal sealed partial class ModelCluster
 
         await cluster.PassAsync(isColdStart ? 0 : random.Next(2) * random.NextDouble() * 10);
         var losses = random.Next(isColdStart ? 0 : 1, (nodes.Length / 2) + 1);
-        var lost = nodes.OrderBy(node => node.Leads ? -1 : random.Next()).Take(losses).ToArray();
+
+        // A new cluster needs all its voters.
+        var isNew = isColdStart && !nodes.Any(node => node.IsWhole);
+        var lost = nodes.OrderBy(node => node.Leads ? -1 : random.Next()).Take(isNew ? 0 : losses).ToArray();
         foreach (var node in lost)
         {
             node.IsFrozen = random.Next(2) == 0;

@@ -145,6 +145,8 @@ internal sealed class NodeCluster : IAsyncDisposable
             MaximumChunkBytes = _chunkBytes,
             SnapshotBytes = _compacts ? SegmentedLogOptions.MinimumSegmentBytes * 2 : long.MaxValue,
             RetainedLogBytes = _retainedBytes,
+            // The operator keeps --join current, so it confirms the members whose addition a node has missed.
+            IdentifyAtJoin = () => Committed.Configuration.Members.Select(one => Task.FromResult<Member?>(one.Member)),
         };
         var storage = await NodeStorage.OpenAsync(
             machine.Directory,

@@ -26,8 +26,11 @@ internal sealed class Schedule(ISimulatedCluster cluster, int voters, Random ran
         if (voters > 2 && random.Next(2) == 0)
         {
             // The others elect a leader without the node that has the latest term.
+            var isFounded = All.All(node => cluster[node].IsWhole);
             Do("isolates", [All.MaxBy(node => cluster[node].Term)], cluster.Network.Isolate);
-            await RequireProgressAsync(All);
+
+            // A new cluster needs all its voters.
+            await (isFounded ? RequireProgressAsync(All) : cluster.PassAsync(6));
             await HealAsync(All);
             await RequireProgressAsync(All);
         }

@@ -61,6 +61,11 @@ public sealed class CatchUpDefect
             var seen = _cluster.Members.SetItem(2, _cluster.Members[2] with { Peer = _proxy.Address });
             await StartAsync("n1", seen);
             await StartAsync("n2", seen);
+
+            // A new cluster needs all its voters.
+            await StartLastAsync();
+            await _cluster.CountAsync();
+            await _cluster.StopAsync("n3");
             var leader = await _cluster.LeaderAsync(Cancellation);
             var value = new string('v', EntryBytes);
             var last = 0L;
@@ -78,12 +83,14 @@ public sealed class CatchUpDefect
 
         public async Task<Task> StartLastAsync(long last)
         {
-            var here = _cluster.Members[2] with { Peer = _proxy.Node };
-            await StartAsync("n3", _cluster.Members.SetItem(2, here));
+            await StartLastAsync();
             return _cluster["n3"].WaitForAppliedAsync(last, Cancellation).AsTask();
         }
 
         public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+        private Task StartLastAsync() =>
+            StartAsync("n3", _cluster.Members.SetItem(2, _cluster.Members[2] with { Peer = _proxy.Node }));
 
         private Task StartAsync(string id, ImmutableArray<Member> members) =>
             _cluster.StartAsync(

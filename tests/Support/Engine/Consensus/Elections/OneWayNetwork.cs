@@ -25,21 +25,15 @@ internal sealed class OneWayNetwork : IAsyncDisposable
     /// <param name="cut">
     /// A node that the others never hear of; null for none. Once all are there, they may have a leader at any moment.
     /// </param>
-    public static async Task<OneWayNetwork> StartAsync(TestCluster cluster, string? cut = null)
+    public static async Task<OneWayNetwork> StartAsync(TestCluster cluster)
     {
         var network = new OneWayNetwork();
-        if (cut is not null)
-        {
-            network.Cut(cut);
-        }
-
         foreach (var member in cluster.Members)
         {
             await cluster.StartAsync(member.Id, with: network.Route(member.Id));
         }
 
-        // A node that is cut off never catches up.
-        await (cut is null ? cluster.CountAsync() : Task.CompletedTask);
+        await cluster.CountAsync();
         return network;
     }
 
