@@ -132,6 +132,10 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
         Apply(survivor, Length);
     }
 
+    /// <summary>Whether a member has been silent for so long that an operator declares it dead.</summary>
+    public bool SeemsDead(SimulatedNode node) =>
+        _deadAt.TryGetValue(node, out var at) && at >= world.Now - (2 * Heartbeat);
+
     /// <summary>Asks the leader once for a change of the members, in the steps of <c>MembershipChanges</c>.</summary>
     /// <returns>Whether the members are as wanted.</returns>
     public async Task<bool> ChangeAsync(MemberChange change)
@@ -141,7 +145,7 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
             return false;
         }
 
-        var (before, askedAt) = (Committed, world.Now);
+        var before = Committed;
         var decision = Rules.Decide(View(leader), change);
         if (decision is MembershipDecision.HandOverFirst)
         {
@@ -169,8 +173,8 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
 
         if (verdict.Warning is not null)
         {
-            var wasDead = _deadAt.TryGetValue(cluster[change.Id], out var at) && at >= askedAt - (2 * Heartbeat);
-            world.Require(wasDead, $"{change.Id} is removed without a hand-over, although it was not silent for 4 s");
+            var isDeclared = change is MemberChange.Remove { IsDead: true };
+            world.Require(isDeclared, $"{change.Id} is removed without a hand-over, although nobody declared it dead");
             if (!cluster.TryLoseDisk($"{change.Id} is removed as dead"))
             {
                 return false;

@@ -28,7 +28,7 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
         Time = new ProcessTime(_world, host.Skew);
         HistoryId = cluster.Log.HistoryId;
         LostUpTo = host.RecoversAt is null ? 0 : long.MaxValue;
-        Gate = new ReplicaGate(ModelLog.Rules, Time) { IsListening = address => Task.FromResult(Listens(address)) };
+        Gate = new ReplicaGate(ModelLog.Rules, Time);
         var options = new LeaderlessOptions(host.Name, host.Data)
         {
             Epoch = cluster.Log.Epoch,
@@ -205,11 +205,6 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
     }
 
     private TimeSpan SyncTime() => StallsUntil > _world.Now ? _world.Between(20, 3000) : _world.Between(0.1, 5);
-
-    private bool Listens(PeerAddress address) =>
-        _cluster.Members.Any(node =>
-            node.Member.Peer == address && node.Process is not null && _cluster.Network.Joins(Host, node)
-        );
 
     private void EndByItself(int code)
     {

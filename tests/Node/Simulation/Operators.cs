@@ -67,8 +67,9 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
     private Task RemoveAsync()
     {
         var node = world.Pick(cluster.Members);
+        MemberChange Removal() => new MemberChange.Remove(node.Name) { IsDead = cluster.Log.SeemsDead(node) };
         return LeavesTwoVoters(node) && LeavesTwoWeights(node)
-            ? RepeatAsync($"remove {node}", () => cluster.Log.ChangeAsync(new MemberChange.Remove(node.Name)))
+            ? RepeatAsync($"remove {node}", () => cluster.Log.ChangeAsync(Removal()))
             : Task.CompletedTask;
     }
 
