@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Consensus.Reads;
 /// entries that it has yet to apply is such a change, because only a leader can tell which of them are committed.
 /// </summary>
 /// <remarks>Not thread-safe: one poll runs at a time.</remarks>
-/// <param name="isIntact">Whether this node has all that it ever acknowledged. If not, its own log proves nothing.</param>
+/// <param name="isIntact">Whether this node has all that it acknowledged. If not, its log proves nothing.</param>
 /// <param name="floor">What other nodes have reported as committed.</param>
 internal sealed class AccessPoll(
     IRaftLog log,

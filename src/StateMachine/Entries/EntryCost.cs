@@ -164,6 +164,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         switch (operation)
         {
             case Operation.Delete { Table: SystemTables.Tables or SystemTables.Tokens or SystemTables.Issuers }:
+            case { Table: SystemTables.Revoked }:
             case Operation.DeleteRange { Table: SystemTables.Dropped }:
                 // Dropping a table or revoking a token must work even on a full disk, and these rows are short.
                 break;

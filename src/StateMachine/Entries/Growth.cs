@@ -93,5 +93,6 @@ public static class Growth
             operation is Operation.Choose choose ? Flatten(choose.Then.Concat(choose.Else)) : [operation]
         );
 
-    private static bool Grows(Operation operation) => operation.Grows;
+    /// <summary>A revocation must work on a full disk, although a site stores a short notice of it.</summary>
+    private static bool Grows(Operation operation) => operation is { Grows: true, Table: not SystemTables.Revoked };
 }

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>Creates a token, or replaces the one with the same name.</summary>
 /// <param name="secret">Its secret, if this node generated it; null if the caller did, and sent its hash.</param>
-internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Write
+internal sealed class TokenWrite(string name, TokenRow row, string? secret) : RevokingWrite
 {
     /// <summary>Whether the request is another cluster's unchanged export, as <c>site check</c> sends it.</summary>
     public bool IsCopy { get; init; }
@@ -16,11 +16,18 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Wr
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.ReadRows();
-        return IsCopy && Revocations.HasToken(rows, name, row.Hash.AsSpan())
-            ? Plan.Reject(
-                Problem.Malformed("sha256", "this site has revoked that secret: create the token with a new secret")
-            )
-            : Plan.Propose(Encode(name, row));
+        if (IsCopy && IsRevoked(rows))
+        {
+            const string Detail =
+                "this site has revoked that secret: create the token with a new secret. To use the old one on purpose, "
+                + "make sha256 the first field, so that the body is not a copy of the token's export";
+            return Plan.Reject(Problem.Malformed("sha256", Detail));
+        }
+
+        var value = row.ToJson();
+        var put = new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), value, SystemTables.ContentType);
+        var notices = RevocationNotice.OfChange(request.Node, rows, SystemTables.Tokens, name, value);
+        return Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of([put, .. notices])));
     }
 
     public override Result Conclude(RequestContext request, Outcome outcome) =>
@@ -28,7 +35,7 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Wr
         {
             // Only the first response has the secret. A retry that gets the stored outcome (a replay) did not store the
             // secret that it generated. So if the response is lost, the client must create the token again.
-            Outcome.Transacted { Results: [OperationResult.Written written] } => new Result.TokenCreated(
+            Outcome.Transacted { Results: [OperationResult.Written written, ..] } => new Result.TokenCreated(
                 outcome.Revision,
                 written.Version,
                 name,
@@ -65,12 +72,11 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Wr
             );
     }
 
-    private static byte[] Encode(string name, TokenRow row)
-    {
-        var put = Transaction.Of(
-            new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), row.ToJson(), SystemTables.ContentType)
+    /// <summary>A notice stays when its secret is created again, so it counts only while no token has that.</summary>
+    private bool IsRevoked(IRowReader rows) =>
+        Revocations.HasToken(rows, name, row.Hash.AsSpan())
+        || (
+            RevocationNotice.Find(rows, RevocationNotice.IdOf(name, row)) is not null
+            && TokenRow.Find(rows, name)?.Hash.AsSpan().SequenceEqual(row.Hash.AsSpan()) != true
         );
-
-        return EntryCodec.EncodeTransaction(put);
-    }
 }

@@ -16,7 +16,7 @@ internal sealed class AccessProof(NodeServices node)
     /// <summary>Long enough for an election, which a leaderless table should not notice.</summary>
     private static readonly TimeSpan _maxAge = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long an attempt may take, and the pause after it, because a poll delays elections briefly.</summary>
+    /// <summary>The limit of an attempt, and the pause after it, because a poll delays elections.</summary>
     private static readonly TimeSpan _attemptTime = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
@@ -61,7 +61,7 @@ internal sealed class AccessProof(NodeServices node)
         return Reauthorization.CheckAgainstLocalRows(request);
     }
 
-    /// <summary>Why the node serves none of its leaderless tables to a revocable token; null if it serves some.</summary>
+    /// <summary>Why the node serves no leaderless table to a revocable token; null if it serves some.</summary>
     public async ValueTask<string?> WhyNotReadyAsync() =>
         IsRecent
         || node.Leaderless?.Tables.Leaderless is not { Count: > 0 } tables
@@ -70,7 +70,7 @@ internal sealed class AccessProof(NodeServices node)
             ? null
             : Missing;
 
-    /// <summary>A table that is tuned for reads, with <c>r</c> of 1, has not chosen to take writes at a lone node.</summary>
+    /// <summary>A table that is only tuned for reads has not chosen to take writes at a lone node.</summary>
     private static bool WorksAlone(Table table, bool writes) =>
         table.Definition.Leaderless is { } settings
         && (settings.Sloppy || settings.W == 1 || (!writes && settings.R == 1));

@@ -19,7 +19,6 @@ public sealed class FailoverAccessTests
     private static readonly TestKey _key = new("key");
 
     [Theory]
-    [InlineData("{'deny':['eve']}", false)]
     [InlineData("{'rules':[{'role':'read'}]}", false)]
     [InlineData("{}", true)]
     public async Task Changed_issuer_stops_the_standby_and_the_failback(string change, bool withdrawsKey)
@@ -54,8 +53,8 @@ public sealed class FailoverAccessTests
         }
 
         await RunAsync(us, $"site failover eu --yes --create --ignore token/own {sites.AsAdmin}");
-        await us.WriteAsync("DELETE", "/v1/tokens/revoked", null, Admin);
-        await CreateTokenAsync(us, "replaced", """{"role":"write"}""");
+        await RevokeWithoutNoticeAsync(us, "revoked");
+        await RevokeWithoutNoticeAsync(us, "replaced", replaces: true);
         var narrowed = (await us.GetAsync("/v1/tables/$tokens/rows/narrowed", Admin)).Text;
         await us.WriteAsync(
             "PUT",
@@ -129,7 +128,7 @@ public sealed class FailoverAccessTests
         await using var sites = await GuardedSites.StartAsync();
         await CreateTokenAsync(sites.Eu, "leaked", """{"role":"write"}""");
         await RunAsync(sites.Us, $"site check eu --create {sites.AsAdmin}");
-        await sites.Eu.WriteAsync("DELETE", "/v1/tokens/leaked", null, Admin);
+        await RevokeWithoutNoticeAsync(sites.Eu, "leaked");
 
         var report = await RunAsync(sites.Us, $"{command} {sites.AsAdmin}", ExitCodes.ReplicasDiffer);
 

@@ -95,8 +95,8 @@ public sealed class FailoverStateTests
         await eu.WriteAsync("PUT", "/v1/tokens/web", """{"role":"write"}""");
         await eu.WriteAsync("PUT", "/v1/tokens/app", """{"role":"write"}""");
         await RunAsync(us, $"{FailOver} --create");
-        await us.WriteAsync("DELETE", "/v1/tokens/web");
-        await us.WriteAsync("PUT", "/v1/tokens/app", """{"role":"write"}""");
+        await RevokeWithoutNoticeAsync(us, "web");
+        await RevokeWithoutNoticeAsync(us, "app", replaces: true);
         var rotated = Assert.Single(us.RowsOf(SystemTables.Tokens)).Value.ToArray();
 
         var copy = await us.SendAsync("PUT", "/v1/tokens/web", (await eu.GetAsync("/v1/tables/$tokens/rows/web")).Text);

@@ -65,10 +65,14 @@ internal sealed class AccessRows(NodeSession session, EtcdProposals proposals, E
 
             Row? current;
             RowEdit next;
+            Operation[] notices;
             using (var rows = reads.Read())
             {
                 current = key.Length == 0 ? null : rows.Get(table, key, rows.Position.Revision);
                 next = edit(rows, current);
+                notices = next.Rejection is null
+                    ? RevocationNotice.OfChange(call.Node, rows, table, name, next.Value)
+                    : [];
             }
 
             if (next.Rejection is { } rejection)
@@ -86,6 +90,7 @@ internal sealed class AccessRows(NodeSession session, EtcdProposals proposals, E
                     next.Value is { } value
                         ? new Operation.Put(table, key, value, SystemTables.ContentType)
                         : new Operation.Delete(table, key),
+                    .. notices,
                 ],
                 Else: []
             );

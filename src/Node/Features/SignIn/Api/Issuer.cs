@@ -92,7 +92,7 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
     /// Encodes the transaction that stores it. If it was read from a row, the write applies only if that row is
     /// unchanged.
     /// </summary>
-    public byte[] EncodePut()
+    public byte[] EncodePut(params Operation[] notices)
     {
         var key = Encoding.UTF8.GetBytes(Name);
         var put = new Operation.Put(SystemTables.Issuers, key, ToJson(), SystemTables.ContentType);
@@ -103,7 +103,12 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
             Comparison.Equal,
             Revision
         );
-        var transaction = new Transaction(Requires: [], If: Revision == 0 ? [] : [isUnchanged], Then: [put], Else: []);
+        var transaction = new Transaction(
+            Requires: [],
+            If: Revision == 0 ? [] : [isUnchanged],
+            Then: [put, .. notices],
+            Else: []
+        );
         return EntryCodec.EncodeTransaction(transaction);
     }
 }

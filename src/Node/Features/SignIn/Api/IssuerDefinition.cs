@@ -33,7 +33,7 @@ internal sealed record IssuerDefinition(
 )
 {
     public const int MaxRules = 64;
-    public const int MaxDenied = 1000;
+    public const int MaxDenied = IssuerRow.MaxDenied;
     public const int MaxOtherAudiences = 64;
     public const int MaxLimitedSubjects = 1000;
 

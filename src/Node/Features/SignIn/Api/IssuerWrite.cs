@@ -1,4 +1,3 @@
-using System.Text;
 using RaftCluster.Node.Api;
 using RaftCluster.StateMachine;
 
@@ -87,15 +86,17 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
             return Plan.Reject(new Problem(ProblemCode.Conflict, detail, "issuer"));
         }
 
+        using var rows = request.ReadRows();
+        var notices = RevocationNotice.OfChange(request.Node, rows, SystemTables.Issuers, name, _issuer.ToJson());
         return old is null && issuers.All.Length >= IssuerDirectory.MaxIssuers
             ? Plan.Reject(new(ProblemCode.Conflict, $"a cluster may have at most {IssuerDirectory.MaxIssuers} issuers"))
-            : Plan.Propose(_issuer.EncodePut());
+            : Plan.Propose(_issuer.EncodePut(notices));
     }
 
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {
-            Outcome.Transacted { Results: [OperationResult.Written written] } => new IssuerDefined(
+            Outcome.Transacted { Results: [OperationResult.Written written, ..] } => new IssuerDefined(
                 written.Version,
                 _issuer with
                 {
@@ -113,20 +114,4 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
 }
 
 /// <summary>Deletes an issuer, which ends all of its JWTs.</summary>
-internal sealed class IssuerDeletion(string name)
-    : PlainWrite(
-        EntryCodec.EncodeTransaction(
-            Transaction.Of(new Operation.Delete(SystemTables.Issuers, Encoding.UTF8.GetBytes(name)))
-        )
-    )
-{
-    public override Result Conclude(RequestContext request, Outcome outcome) =>
-        outcome switch
-        {
-            Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } => new Result.Deleted(
-                outcome.Revision
-            ),
-            Outcome.Transacted => new Result.Rejected(Issuer.Absent(name) with { Revision = outcome.Revision }),
-            _ => throw Expect.Unhandled(outcome),
-        };
-}
+internal sealed class IssuerDeletion(string name) : CredentialRemoval(SystemTables.Issuers, name, Issuer.Absent(name));

@@ -44,7 +44,30 @@ internal sealed class SiteChanges(
     /// <summary>Responds with a page of a table as of a revision, or with a hash of its rows.</summary>
     /// <param name="after">The bookmark of the previous page; empty for the first page.</param>
     /// <param name="isDigest">Whether to send only the hash, for a comparison, which needs no lost versions.</param>
-    public async ValueTask CopyAsync(string table, long revision, byte[] after, bool isDigest)
+    public ValueTask CopyAsync(string table, long revision, byte[] after, bool isDigest) =>
+        RespondAtAsync(
+            table,
+            revision,
+            (_, builder) =>
+                builder.ReadTablePage(table, revision, after, withLost: !isDigest) is not { } page ? null
+                : isDigest ? page.ToDigest()
+                : page
+        );
+
+    /// <summary>Responds with a page of the notices of revocations that were stored from a revision on.</summary>
+    /// <param name="revision">A revision that this node must have applied.</param>
+    public ValueTask ListRevocationsAsync(long from, long revision, byte[] after) =>
+        RespondAtAsync(
+            SystemTables.Revoked,
+            revision,
+            (rows, builder) => RevocationSync.ReadPage(rows, builder.Head, from, after)
+        );
+
+    private async ValueTask RespondAtAsync(
+        string table,
+        long revision,
+        Func<IRowReader, SitePageBuilder, SitePage?> read
+    )
     {
         // The revision may be one that another node has applied, and this one has not yet.
         if (!HasApplied(revision) && await ConfirmUpToDateAsync() is { } unconfirmed)
@@ -60,14 +83,14 @@ internal sealed class SiteChanges(
         }
 
         // Without a problem, a missing page means that the table is not shared with the requesting site.
-        var (page, problem) = ReadTablePage(table, revision, after, withLost: !isDigest);
+        var (page, problem) = ReadPage(read);
         if (page is null)
         {
             await request.RejectAsync(problem ?? TableChecks.Absent(table, "copy"));
             return;
         }
 
-        await RespondAsync(isDigest ? page.ToDigest() : page);
+        await RespondAsync(page);
     }
 
     /// <summary>
@@ -177,7 +200,7 @@ internal sealed class SiteChanges(
             };
     }
 
-    private (SitePage? Page, Problem? Problem) ReadTablePage(string table, long revision, byte[] after, bool withLost)
+    private (SitePage? Page, Problem? Problem) ReadPage(Func<IRowReader, SitePageBuilder, SitePage?> read)
     {
         using var rows = request.ReadRows();
         if (CreateBuilder(rows, out var builder) is { } problem)
@@ -185,7 +208,7 @@ internal sealed class SiteChanges(
             return (null, problem);
         }
 
-        return (builder.ReadTablePage(table, revision, after, withLost), null);
+        return (read(rows, builder), null);
     }
 
     /// <returns>Why the requesting site is not served; null if the page was read.</returns>

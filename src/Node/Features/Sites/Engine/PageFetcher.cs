@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// Step 1 of <see cref="SiteLink"/>: fetches a page (one response) of a remote site's changes. A failure makes the next
 /// attempt use the site's next URL, and repeated timeouts make it wait longer.
 /// </summary>
-internal sealed class PageFetcher(SiteClient client, HeadCheck heads, TimeProvider time)
+internal sealed class PageFetcher(SiteClient client, HeadCheck heads, RevocationSync revocations, TimeProvider time)
 {
     /// <summary>
     /// The remote site takes long to read a huge transaction, which looks like a timeout. So while attempts time out,
@@ -42,7 +42,10 @@ internal sealed class PageFetcher(SiteClient client, HeadCheck heads, TimeProvid
         return await GetPageAsync(self, site, query, options: default, body, stop);
     }
 
-    /// <summary>Fetches a page, and returns its head and first changes. The rest is read from the body.</summary>
+    /// <summary>
+    /// Fetches a page, and returns its head and first changes. The rest is read from the body. The revocations that
+    /// precede the page are applied by then.
+    /// </summary>
     public async Task<SitePage> GetPageAsync(
         OwnSite self,
         SiteRow site,
@@ -57,6 +60,13 @@ internal sealed class PageFetcher(SiteClient client, HeadCheck heads, TimeProvid
         var url = site.Urls[_addressIndex % site.Urls.Length];
         var page = await client.GetPageAsync(self, site.Name, url, query, options, idleTimeout, body, stop);
         await heads.VerifySenderAsync(self, site, page.Head, stop);
+        await revocations.CatchUpAsync(page.Head, GetHeadAsync, stop);
         return page with { Changes = await body.ReadFirstAsync(stop) };
+
+        async Task<PageHead> GetHeadAsync(string other)
+        {
+            using var unread = new PageBody(maxBytes: int.MaxValue, time);
+            return (await client.GetPageAsync(self, site.Name, url, other, default, idleTimeout, unread, stop)).Head;
+        }
     }
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json.Serialization;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Identity;
 
@@ -80,6 +81,13 @@ internal sealed record PageHead(
 
     /// <summary>The homes that it had taken from the requesting site; null unless it is ready to fail back.</summary>
     public ImmutableArray<TakenHome>? Taken { get; init; }
+
+    /// <summary>The revision at which it last stored a <see cref="RevocationNotice"/>; 0 for never.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public long Revoked { get; init; }
+
+    /// <summary>If the request was for them: a page of its notices, which continues at <c>After</c>.</summary>
+    public ImmutableArray<RevocationNotice>? Notices { get; init; }
 
     /// <summary>How well it can serve clients.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]

@@ -59,7 +59,7 @@ internal sealed class SiteLink
         _cursor = new LinkCursor(local.Time);
         _status = new LinkStatus(name, local.Time, log);
         _heads = new HeadCheck(local, _cursor, _status, log);
-        _fetcher = new PageFetcher(client, _heads, local.Time);
+        _fetcher = new PageFetcher(client, _heads, new RevocationSync(local, log), local.Time);
         _definitions = new DefinitionSync(local, log);
         _copies = new InitialCopies(local, _cursor, _fetcher, _status);
         _pages = new PageApplier(local, _cursor);

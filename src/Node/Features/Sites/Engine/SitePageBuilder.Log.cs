@@ -41,7 +41,7 @@ internal sealed partial class SitePageBuilder
     private bool _hasSharedChange;
 
     /// <summary>
-    /// Whether <see cref="ReadLog"/> met a change of a definition or a failover, which the head reports.
+    /// Whether <see cref="ReadLog"/> met a change of a definition, a failover or a revocation, which the head reports.
     /// </summary>
     public bool SawDefinitionChange { get; private set; }
 
@@ -181,6 +181,7 @@ internal sealed partial class SitePageBuilder
         _hasOtherThanPositions |= !iterator.Table.SequenceEqual("$sites"u8);
         SawDefinitionChange |=
             iterator.Table.SequenceEqual("$tables"u8)
+            || iterator.Table.SequenceEqual("$revoked"u8)
             || (iterator.Table.SequenceEqual("$sites"u8) && iterator.Key.SequenceEqual(SharedRows.FailoversKey));
         _hasSharedChange |= SiteRevisions.IsShared(iterator.Table, iterator.Key);
         progress.WritesRecords |= iterator.Table.SequenceEqual("$versions"u8);

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Collections.Immutable;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
@@ -145,6 +146,7 @@ internal sealed partial class SitePageBuilder
             Replaced = failovers.Replaced?.FirstOrDefault(one => one.Site == pulled.Name),
             Taken = failovers.TakenBeforeFailback(self.Name, pulled.Name),
             Standing = StandingRow.Read(_rows),
+            Revoked = RevocationNotice.LastRevision(_rows),
             // How far this site has the changes of third sites, which its pages pass on.
             Relayed = SiteProgress.RelayedTo(pulled.Name, _rows, _tables.Values),
             // These two tell the requester why a table is missing from Tables.

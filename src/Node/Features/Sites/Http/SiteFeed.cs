@@ -5,6 +5,7 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
 
@@ -16,7 +17,8 @@ namespace RaftCluster.Node.Features.Sites;
 /// <item><c>from=REVISION</c> reads the change log, and waits for changes as long as <c>wait</c> allows.</item>
 /// <item>
 /// <c>copy=TABLE&amp;at=REVISION&amp;after=BOOKMARK</c> reads a table's next page of rows. The bookmark says where the
-/// previous page ended. With <c>digest</c> it returns only a hash of the page's rows.
+/// previous page ended. With <c>digest</c> it returns only a hash of the page's rows. The table <c>$revoked</c>
+/// stands for the notices of revocations, since the revision <c>from</c>.
 /// </item>
 /// </list>
 /// </summary>
@@ -42,7 +44,7 @@ internal static class SiteFeed
             ?? Require(id is null || SiteIds.Read(id) is not null, "id", "16 hexadecimal digits")
             ?? Require(firstId is null || SiteIds.Read(firstId) is not null, "lineage", "16 hexadecimal digits")
             ?? Require(
-                copy is null || TableNames.IsValid(copy),
+                copy is null or SystemTables.Revoked || TableNames.IsValid(copy),
                 "copy",
                 $"the name of a shared table: {TableNames.Form}"
             )
@@ -62,7 +64,9 @@ internal static class SiteFeed
             return feed.FollowAsync(from!.Value);
         }
 
-        return feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after), isDigest);
+        return copy == SystemTables.Revoked
+            ? feed.ListRevocationsAsync(from!.Value, at!.Value, Convert.FromBase64String(after))
+            : feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after), isDigest);
     }
 
     /// <summary>

@@ -165,7 +165,7 @@ internal static class SiteSpec
                     Long.AtLeast(1),
                     "The first revision; the node waits for it as long as Raft-Wait says."
                 ),
-                InQuery("copy", Text, "A shared table to read page by page instead."),
+                InQuery("copy", Text, "A shared table to read page by page instead, or $revoked for revocations."),
                 InQuery("at", Long.AtLeast(1), "With copy: the revision at which the table is read."),
                 InQuery("after", Text, "With copy: the position at which the previous page ended, in base64."),
                 InQuery("digest", Bool, "With copy: a hash of the page's rows is sent in their place."),

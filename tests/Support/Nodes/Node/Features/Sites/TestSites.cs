@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Identity;
@@ -206,6 +207,19 @@ internal static class TestSites
                 TestContext.Current.CancellationToken
             )
         );
+
+    /// <summary>Revokes a token, or replaces its secret, as 0.8.0 does: no link carries that.</summary>
+    public static Task RevokeWithoutNoticeAsync(TestNode site, string name, bool replaces = false)
+    {
+        var key = Encoding.UTF8.GetBytes(name);
+        var row = Encoding.UTF8.GetBytes($$"""{"role":"write","sha256":"{{new string('f', 64)}}"}""");
+        return ProposeAsync(
+            site,
+            replaces
+                ? new Operation.Put(SystemTables.Tokens, key, row, SystemTables.ContentType)
+                : (Operation)new Operation.Delete(SystemTables.Tokens, key)
+        );
+    }
 
     public static Task HasSitesAsync(TestNode site, string sites) =>
         site.WhenResponseAsync($"the table's sites are '{sites}'", Table, table => SitesOf(table) == sites);
