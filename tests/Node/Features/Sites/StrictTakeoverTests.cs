@@ -1,4 +1,5 @@
 using RaftCluster.Cli;
+using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.SiteFailoverTests;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
 
