@@ -7,8 +7,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// Carries each <see cref="RevocationNotice"/> over a link. A page's head says when its site last stored one. If that is
-/// news, the link fetches and applies the notices before it uses the page, so no row overtakes a revocation. Notices
+/// Carries each <see cref="RevocationNotice"/> over a link. A page's head says when its site last stored one. If that
+/// is news, the link fetches and applies the notices before it uses the page, so no row overtakes a revocation. Notices
 /// are read from the current rows, so they arrive after any outage, however much history was compacted.
 /// </summary>
 internal sealed partial class RevocationSync(LocalSite local, ILogger log)

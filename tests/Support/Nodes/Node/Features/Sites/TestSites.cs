@@ -213,12 +213,10 @@ internal static class TestSites
     {
         var key = Encoding.UTF8.GetBytes(name);
         var row = Encoding.UTF8.GetBytes($$"""{"role":"write","sha256":"{{new string('f', 64)}}"}""");
-        return ProposeAsync(
-            site,
-            replaces
-                ? new Operation.Put(SystemTables.Tokens, key, row, SystemTables.ContentType)
-                : (Operation)new Operation.Delete(SystemTables.Tokens, key)
-        );
+        Operation change = replaces
+            ? new Operation.Put(SystemTables.Tokens, key, row, SystemTables.ContentType)
+            : new Operation.Delete(SystemTables.Tokens, key);
+        return ProposeAsync(site, change);
     }
 
     public static Task HasSitesAsync(TestNode site, string sites) =>
