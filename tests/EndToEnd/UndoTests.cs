@@ -47,7 +47,7 @@ public sealed class UndoTests : ClusterTests, IDisposable
         );
         Assert.Equal("p/changed=new p/new=new", await RowsAsync(client.ListAsync(new(), cancellation: Token)));
 
-        await UndoAsync([.. undo, "--yes"]);
+        Assert.Equal(ExitCodes.Rejected, await NewPrompt().RunAsync(["undo", .. undo, "--yes"]));
         Assert.Equal(
             "p/changed=new p/gone=old p/new=new p/é=old",
             await RowsAsync(client.ListAsync(new(), cancellation: Token))
@@ -99,7 +99,10 @@ public sealed class UndoTests : ClusterTests, IDisposable
         Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync(["undo", .. carts]));
         Assert.Contains("--archive", prompt.Error, StringComparison.Ordinal);
         await ArchivedStatusAsync(client);
-        await UndoAsync([.. carts, "--archive", _folder.Sub("backups")]);
+        Assert.Equal(
+            ExitCodes.Rejected,
+            await prompt.RunAsync(["undo", .. carts, "--archive", _folder.Sub("backups")])
+        );
         Assert.Equal("""gone={} kept={"n":1}""", await TableAsync("carts"));
 
         await RunAsync("table drop t", "table create t -c a:string -c must:number");

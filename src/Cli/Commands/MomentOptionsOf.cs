@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using RaftCluster.Client;
 using RaftCluster.Shared;
 
@@ -10,26 +11,19 @@ internal sealed class MomentOptionsOf
     private readonly Option<long?> _revision;
     private readonly Option<DateTimeOffset?> _time;
 
-    internal MomentOptionsOf(Command command)
+    internal MomentOptionsOf(Command command, Terminal terminal)
         : this(
             command,
+            terminal,
             new("--rev") { Description = "Reads as of this revision.", HelpName = "revision" },
-            new("--at") { Description = "Reads as of this time, such as 2030-01-31T14:04:00+01:00." }
+            new("--at") { Description = $"Reads as of this time: {TypedMoment.Examples}." }
         ) { }
 
-    internal MomentOptionsOf(Command command, Option<long?> revision, Option<DateTimeOffset?> time)
+    internal MomentOptionsOf(Command command, Terminal terminal, Option<long?> revision, Option<DateTimeOffset?> time)
     {
         (_revision, _time) = (revision, time);
         time.HelpName = "time";
-        time.CustomParser = result =>
-        {
-            if (!Measures.TryReadMoment(result.Tokens[0].Value, out var moment))
-            {
-                result.AddError($"{time.Name} takes {Measures.MomentForm}.");
-            }
-
-            return moment;
-        };
+        time.CustomParser = result => Parse(result, time.Name, terminal);
         command.Add(revision);
         command.Add(time);
         command.Validators.Add(result =>
@@ -39,6 +33,17 @@ internal sealed class MomentOptionsOf
                 result.AddError($"{revision.Name} and {time.Name} can't be used together.");
             }
         });
+    }
+
+    /// <summary>Reads the value of any option that takes a point in time.</summary>
+    internal static DateTimeOffset Parse(ArgumentResult result, string option, Terminal terminal)
+    {
+        if (TypedMoment.Read(result.Tokens[0].Value, terminal.Time, out var moment) is { } error)
+        {
+            result.AddError($"{option} {error}.");
+        }
+
+        return moment.ToUniversalTime();
     }
 
     /// <summary>The specified revision, or the last one up to the specified time; null for neither.</summary>

@@ -33,7 +33,7 @@ internal sealed class ReadOptionsOf
     internal ReadOptionsOf(Command command, Terminal terminal)
     {
         _terminal = terminal;
-        _moment = new MomentOptionsOf(command);
+        _moment = new MomentOptionsOf(command, terminal);
         command.Add(_consistency);
         command.Add(_staleness);
         command.Add(_noFallback);

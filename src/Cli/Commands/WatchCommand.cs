@@ -49,8 +49,9 @@ internal static class WatchCommand
         };
         var start = new MomentOptionsOf(
             command,
+            terminal,
             from,
-            new("--since") { Description = "Starts after this time, such as 2030-01-31T14:04:00+01:00." }
+            new("--since") { Description = "Starts after this time, such as '10m ago' or '2030-01-31 14:04'." }
         );
         command.Validators.Add(result =>
         {

@@ -2,11 +2,10 @@ using System.Text.Json;
 using RaftCluster.Cli;
 using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Http;
-using StoredOperation = RaftCluster.StateMachine.Operation;
 
 namespace RaftCluster.Tests.Cli;
 
-public sealed class UndoCommandTests
+public sealed partial class UndoCommandTests
 {
     [Theory]
     [InlineData("--to-time 2999-01-01T00:00:00Z", "is in the future")]
@@ -16,8 +15,7 @@ public sealed class UndoCommandTests
     [InlineData("--to-revision 1 --scratch here", "--scratch needs --archive")]
     [InlineData("--to-revision 5 --until-revision 4", "ends before it begins")]
     [InlineData("--to-revision 5 --until-time 2999-01-01T00:00:00Z", "--until-time is in the future")]
-    [InlineData("--to-revision 1 --keep-written", "--keep-written needs")]
-    [InlineData("--to-revision 1 --until-revision 2 --keep-written --overwrite", "excludes --overwrite")]
+    [InlineData("--to-revision 1 --also-written", "--also-written needs")]
     public async Task Option_that_can_have_no_effect_is_refused(string options, string error)
     {
         var prompt = new Prompt { Endpoints = $"http://127.0.0.1:{FreePorts.Find(1)[0]}" };
@@ -86,7 +84,10 @@ public sealed class UndoCommandTests
     }
 
     [Theory]
-    [InlineData("", """a={"s":"ok","n":2} b={"s":"later","n":1} c={"s":"ok","n":1} e={"n":9} g={"n":2}""")]
+    [InlineData(
+        " --also-written",
+        """a={"s":"ok","n":2} b={"s":"later","n":1} c={"s":"ok","n":1} e={"n":9} g={"n":2}"""
+    )]
     [InlineData(
         " --overwrite",
         """a={"s":"ok","n":2} b={"s":"ok","n":1} c={"s":"ok","n":1} d={"s":"ok","n":1} e={"n":9}"""
@@ -107,15 +108,18 @@ public sealed class UndoCommandTests
         await WriteAsync("e", """{"n":9}""");
         await WriteAsync("g", """{"n":2}""");
 
-        var result = JsonElement.Parse((await UndoAsync(node, before, ExitCodes.Ok, options)).Out);
+        var code = option is " --overwrite" ? ExitCodes.Ok : ExitCodes.Rejected;
+
+        var result = JsonElement.Parse((await UndoAsync(node, before, code, options)).Lines[0]);
 
         Assert.Equal(rows, await RowsAsync(node));
         Assert.Equal(
-            """[{"key":"b","deleted":false,"columns":["s"]},{"key":"d","deleted":true},{"key":"g","deleted":false}]""",
-            result.GetProperty("changedAgain").GetRawText()
+            ["b False", "d True", "g False"],
+            from row in result.GetProperty("changedAgain").EnumerateArray()
+            select $"{row.GetProperty("key")} {row.GetProperty("deleted")}"
         );
         var done = node.Store.Applied.Revision;
-        await UndoAsync(node, before, ExitCodes.Ok, options);
+        await UndoAsync(node, before, code, options);
         Assert.Equal(done, node.Store.Applied.Revision);
 
         Task WriteAsync(string keys, string? json) =>
@@ -136,7 +140,7 @@ public sealed class UndoCommandTests
         var after = node.Store.Applied.Revision;
         await node.SendAsync("PATCH", "/v1/tables/t/rows/a?ttl=1h");
 
-        await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {after} --yes");
+        await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {after} --also-written --yes");
 
         Assert.Equal(rows, await RowsAsync(node));
         Assert.NotNull((await node.GetAsync("/v1/tables/t/rows/a"))["Raft-Lease"]);
@@ -150,7 +154,7 @@ public sealed class UndoCommandTests
         var before = node.Store.Applied.Revision;
         await node.RowAsync("a", """{"s":"bad","n":0}""");
 
-        var undo = UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {before + 1} --yes");
+        var undo = UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {before + 1} --also-written --yes");
         var added = 0;
         for (; !undo.IsCompleted; added++)
         {
@@ -212,25 +216,14 @@ public sealed class UndoCommandTests
     }
 
     [Theory, Long]
-    [
-        InlineData("shift", false),
-        InlineData("rotation", true),
-        InlineData("shuffle", false),
-        InlineData("shuffle", true)
-    ]
-    public async Task More_unique_values_than_a_transaction_holds_come_back(string mistake, bool namesEnd)
+    [InlineData(false), InlineData(true)]
+    public async Task More_unique_values_than_a_transaction_holds_come_back(bool namesEnd)
     {
         const int Count = 1_100;
         await using var node = await IndexedTable.StartAsync();
         await node.FillAsync("k", Count, static at => $$"""{"s":"{{at}}","n":{{at}}}""");
         var (before, rows) = (node.Store.Applied.Revision, await RowsAsync(node));
-        var texts = Enumerable.Range(0, Count).ToArray();
-        new Random(1).Shuffle(texts.AsSpan(0, mistake is "shuffle" ? Count : 0));
-        await node.FillAsync(
-            "k",
-            Count,
-            at => $$"""{"s":"{{texts[at]}}","n":{{(mistake is "shift" ? at - 1 : (at + 1) % Count)}}}"""
-        );
+        await node.FillAsync("k", Count, static at => $$"""{"s":"{{at}}","n":{{at - 1}}}""");
         await node.IndexAsync("n", unique: true, "n");
         await node.IndexAsync("s", unique: true, "s");
         await node.FinishAsync();
@@ -306,7 +299,7 @@ public sealed class UndoCommandTests
         await node.TransactAsync(Put("new", 2, 0), """{"op":"put","key":"log","value":"opened"}""");
         await node.TransactAsync(Put("a", 9, 20), Put("b", 9, 80), Put("new", 9, 0));
         await node.SendAsync("DELETE", "/v1/tables/t/rows/gone");
-        var until = $"--until-revision {node.Store.Applied.Revision} --json";
+        var until = $"--until-revision {node.Store.Applied.Revision} --also-written --json";
         await node.TransactAsync(Put("b", 9, 81));
 
         var whole = JsonElement.Parse((await UndoAsync(node, before, ExitCodes.Ok, until)).Out);
@@ -364,7 +357,7 @@ public sealed class UndoCommandTests
 
     [Theory]
     [InlineData("--column typo --overwrite", ExitCodes.Rejected, "bad")]
-    [InlineData("--column s", ExitCodes.Ok, "bad")]
+    [InlineData("--column s", ExitCodes.Rejected, "bad")]
     [InlineData("--column s --overwrite", ExitCodes.Ok, "ok")]
     public async Task Column_without_an_end_point_needs_overwrite(string options, int exitCode, string value)
     {
@@ -389,7 +382,9 @@ public sealed class UndoCommandTests
         await WriteAsync("a1 a2 b3 b");
         var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri };
 
-        await prompt.RunAsync($"undo --table {table} --to-revision {before} --until-revision {end} --yes".Split(' '));
+        var words = $"undo --table {table} --to-revision {before} --until-revision {end} --also-written --yes";
+
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync(words.Split(' ')));
 
         Assert.Equal("""{"n":2}""", (await node.GetAsync($"{rows}/a")).Text);
         Assert.Equal(404, (await node.GetAsync($"{rows}/b")).Status);
@@ -408,64 +403,6 @@ public sealed class UndoCommandTests
     }
 
     [Fact]
-    public async Task Repeated_wrong_value_is_reported_and_keep_written_leaves_it()
-    {
-        await using var node = await IndexedTable.StartAsync();
-        await node.FillAsync("k", 3, static _ => """{"n":5}""");
-        var before = node.Store.Applied.Revision;
-        await node.FillAsync("k", 3, static _ => """{"n":0}""");
-        await node.RowAsync("k0000", """{"n":0}""");
-        await node.RowAsync("k0001", """{"n":0,"s":"waived"}""");
-        var until = $"--until-revision {before + 1}";
-
-        var preview = await UndoAsync(node, before, ExitCodes.Ok, until);
-        var kept = await UndoAsync(node, before, ExitCodes.Ok, $"{until} --keep-written --yes");
-
-        Assert.Contains("2 of the rows to revert were written later", preview.Out, StringComparison.Ordinal);
-        Assert.Contains("k0001: n", kept.Out, StringComparison.Ordinal);
-        Assert.Equal("k0002", await node.KeysAsync("where=n:eq:5"));
-        var reverted = await UndoAsync(node, before, ExitCodes.Ok, $"{until} --yes");
-        Assert.Contains("have written the row k0000.", reverted.Error, StringComparison.Ordinal);
-        Assert.DoesNotContain("have written", preview.Error + kept.Error, StringComparison.Ordinal);
-    }
-
-    [Theory, InlineData(true), InlineData(false)]
-    public async Task Wrong_value_that_is_repeated_during_the_undo_is_reported(bool isRepeated)
-    {
-        await using var node = await IndexedTable.StartAsync();
-        await node.RowAsync("a", """{"n":5}""");
-        var before = node.Store.Applied.Revision;
-        await node.RowAsync("a", """{"n":0}""");
-        node.Consensus.BeforeProposal = isRepeated ? () => PatchFirstAsync(node, "a", """{"n":0}""") : null;
-
-        var prompt = await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {before + 1} --yes");
-
-        Assert.Equal(isRepeated, prompt.Error.Contains("have written the row a.", StringComparison.Ordinal));
-        Assert.Equal("a", await node.KeysAsync("where=n:eq:5"));
-    }
-
-    [Theory, Long, InlineData("", ExitCodes.Ok, "ok"), InlineData(" --keep-written", ExitCodes.Rejected, "bad")]
-    public async Task Busy_row_beyond_max_write_work_is_reverted_unless_it_is_kept(string option, int code, string s)
-    {
-        await using var node = await TestNode.LeaderAsync(static options => options with { MaxWriteWork = 5000 });
-        await node.DefineAsync();
-        var text = new string('x', 1_000_000);
-        await node.RowAsync("a", $$"""{"s":"ok","b":true,"u":"{{text}}"}""");
-        var before = node.Store.Applied.Revision;
-        await node.RowAsync("a", $$"""{"s":"bad","b":false,"u":"{{text}}"}""");
-        node.Consensus.BeforeProposal = async () =>
-        {
-            // A request would wait behind the undo's write in the throttle.
-            node.Consensus.BeforeProposal = null;
-            await TestSites.ProposeAsync(node, new StoredOperation.Add("t", "a"u8.ToArray(), "n", "1"u8.ToArray()));
-        };
-
-        await UndoAsync(node, before, code, $"--until-revision {before + 1} --timeout 2m --yes{option}");
-
-        Assert.Equal("a", await node.KeysAsync($"where=s:eq:{s}&where=n:eq:1"));
-    }
-
-    [Fact]
     public async Task Concurrent_change_of_the_second_reverted_column_stays()
     {
         await using var node = await IndexedTable.StartAsync();
@@ -474,7 +411,7 @@ public sealed class UndoCommandTests
         await node.RowAsync("a", """{"s":"bad","n":2}""");
         node.Consensus.BeforeProposal = () => PatchFirstAsync(node, "a", """{"n":3}""");
 
-        await UndoAsync(node, before, ExitCodes.Rejected, $"--until-revision {before + 1} --yes");
+        await UndoAsync(node, before, ExitCodes.Rejected, $"--until-revision {before + 1} --also-written --yes");
 
         Assert.Equal("a", await node.KeysAsync("where=s:eq:bad&where=n:eq:3"));
     }
@@ -498,7 +435,7 @@ public sealed class UndoCommandTests
 
         await node.DefineAsync(All);
         Assert.Equal(rows, await RowsAsync(node));
-        Assert.DoesNotContain("erases", prompt.Out + prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("to bring h back", prompt.Out, StringComparison.Ordinal);
         Assert.Null((await node.GetAsync("/v1/tables/t/rows/k0000"))["Raft-Lease"]);
         Assert.Null((await node.GetAsync("/v1/tables/t/rows/k0001"))["Raft-Lease"]);
     }
@@ -517,8 +454,7 @@ public sealed class UndoCommandTests
 
         var prompt = await UndoAsync(node, before, ExitCodes.Ok, "--overwrite --yes");
 
-        Assert.Contains("replacing 1 row", prompt.Out, StringComparison.Ordinal);
-        Assert.Contains("replacing rows erases", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("1 rows written", prompt.Out, StringComparison.Ordinal);
         Assert.Equal("a", await node.KeysAsync("where=s:gt:x"));
     }
 
@@ -558,60 +494,26 @@ public sealed class UndoCommandTests
         Assert.Contains($"{3 - collisions} rows written", run.Out, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task Temporary_value_is_announced_and_named_if_it_stays()
+    [Theory, Long, InlineData(""), InlineData(" --yes")]
+    public async Task Long_cycle_is_rejected_also_in_the_preview(string words)
     {
-        await using var node = await TestNode.LeaderAsync(static options => options with { MaxWriteWork = 5 });
-        await node.DefineAsync();
-        await node.FillAsync("k", 3, static at => $$"""{"n":{{at}}}""");
-        var before = node.Store.Applied.Revision;
-        await node.FillAsync("k", 2, static at => $$"""{"n":{{1 - at}}}""");
-        await node.IndexAsync("i", unique: true, "n");
-        var vacated = node.Store.Applied.Revision + 1;
-        node.Consensus.BeforeProposal = async () =>
-        {
-            if (node.Store.Applied.Revision == vacated)
-            {
-                // One of the two values is free now.
-                await PatchFirstAsync(node, "k0002", """{"n":0}""");
-                await PatchFirstAsync(node, "k0002", """{"n":1}""");
-            }
-        };
-
-        var prompt = await UndoAsync(node, before, ExitCodes.Rejected);
-
-        Assert.Contains("Some get a temporary value", prompt.Error, StringComparison.Ordinal);
-        Assert.Contains("a temporary value into n", prompt.Out, StringComparison.Ordinal);
-        await UndoAsync(node, before, ExitCodes.Ok);
-        Assert.Equal("k0000 k0001 k0002", await node.KeysAsync("index=i&where=n:ge:0"));
-    }
-
-    [Theory, InlineData("--overwrite --no-placeholders"), InlineData("--keep-written")]
-    public Task Cycle_beyond_max_write_work_gets_no_placeholder_on_request(string options) =>
-        RejectsCycleAsync(rows: 2, maxWork: 5, $"{options} --yes");
-
-    [Theory, Long, InlineData("--no-placeholders"), InlineData("--no-placeholders --yes")]
-    public Task Long_cycle_is_rejected_on_request_also_in_the_preview(string options) =>
-        RejectsCycleAsync(rows: 1_001, maxWork: int.MaxValue, options);
-
-    private static async Task RejectsCycleAsync(int rows, int maxWork, string words)
-    {
-        await using var node = await TestNode.LeaderAsync(options => options with { MaxWriteWork = maxWork });
+        const int rows = 1_001;
+        await using var node = await TestNode.LeaderAsync();
         await node.DefineAsync();
         await node.FillAsync("k", rows, static at => $$"""{"n":{{at}}}""");
         var before = node.Store.Applied.Revision;
-        await node.FillAsync("k", rows, at => $$"""{"n":{{(at + 1) % rows}}}""");
+        await node.FillAsync("k", rows, static at => $$"""{"n":{{(at + 1) % rows}}}""");
         await node.IndexAsync("i", unique: true, "n");
         await node.FinishAsync();
         var after = node.Store.Applied.Revision;
         var code = words.EndsWith("--yes", StringComparison.Ordinal) ? ExitCodes.Rejected : ExitCodes.Ok;
 
-        var prompt = await UndoAsync(node, before, code, $"--until-revision {after} {words}");
+        var prompt = await UndoAsync(node, before, code, $"--until-revision {after}{words}");
 
         Assert.Contains($"{rows} rows exchange unique values", prompt.Out, StringComparison.Ordinal);
         Assert.Equal(after, node.Store.Applied.Revision);
         await node.SendAsync("DELETE", "/v1/tables/t/indexes/i");
-        await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {after} --keep-written --yes");
+        await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {after} --yes");
         Assert.Equal("k0000", await node.KeysAsync("where=n:eq:0"));
     }
 

@@ -42,7 +42,7 @@ public sealed class UsageTests
             { "up --nodes three", "three" },
             { "delete --prefix a --all", "choose one" },
             { "list --rev 3 --at 2030-01-31T18:00:00Z", "--rev and --at can't be used together" },
-            { "get a --at 14:04", "--at takes a date and time with its zone" },
+            { "get a --at 14:04", "--at takes a time such as '10m ago'" },
             { "delete --table inv --prefix 1", "write 'raftctl row delete TABLE'" },
             { "table show users", "did you mean 'get'" },
             { "row delete users", "Specify a key, --prefix or --all" },

@@ -1,9 +1,7 @@
 using System.CommandLine;
-using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Client;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -50,9 +48,9 @@ internal static class TokenCommand
         };
         var expires = new Option<DateTimeOffset?>("--expires")
         {
-            Description = "The token expires at this date and time, such as 2030-01-31T18:00:00Z.",
+            Description = "The token expires at this time: '2030-01-31 18:00' (local time) or 2030-01-31T18:00:00Z.",
             HelpName = "date",
-            CustomParser = ParseEnd,
+            CustomParser = result => MomentOptionsOf.Parse(result, "--expires", terminal),
         };
         var limit = LimitOptions.Limit();
         var without = LimitOptions.Without();
@@ -164,16 +162,6 @@ internal static class TokenCommand
     /// </summary>
     private static bool LooksLikeList(string rows) =>
         rows.Contains("/,", StringComparison.Ordinal) || (!rows.Contains('/') && rows.Contains(','));
-
-    private static DateTimeOffset? ParseEnd(ArgumentResult result)
-    {
-        if (!Measures.TryReadMoment(result.Tokens[0].Value, out var end))
-        {
-            result.AddError($"--expires takes {Measures.MomentForm}.");
-        }
-
-        return end;
-    }
 
     private static Command List(Terminal terminal, GlobalOptions globals)
     {

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -32,8 +33,9 @@ internal sealed class ArchiveOptions
 
     /// <summary>Adds the options to a command.</summary>
     /// <param name="command">The command.</param>
+    /// <param name="terminal">Has the clock for a relative time.</param>
     /// <param name="choosesFiles">Whether it chooses the files that lead to a revision or a time.</param>
-    internal ArchiveOptions(Command command, bool choosesFiles)
+    internal ArchiveOptions(Command command, Terminal terminal, bool choosesFiles)
     {
         if (choosesFiles)
         {
@@ -41,7 +43,13 @@ internal sealed class ArchiveOptions
                 0,
                 [
                     Text("--to-revision", "revision", "Stops at this revision."),
-                    Text("--to-time", "time", "Stops at the last revision up to this time: 2027-01-31T17:59:00Z."),
+                    new("--to-time")
+                    {
+                        Description = $"Stops at the last revision up to this time: {TypedMoment.Examples}.",
+                        HelpName = "time",
+                        // A relative time must mean one instant, however often the node's program is run.
+                        CustomParser = result => $"{MomentOptionsOf.Parse(result, "--to-time", terminal):O}",
+                    },
                     Text(
                         "--history",
                         "name",

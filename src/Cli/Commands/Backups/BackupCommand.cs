@@ -37,7 +37,7 @@ internal static class BackupCommand
         {
             location,
         };
-        var archive = new ArchiveOptions(command, choosesFiles: false);
+        var archive = new ArchiveOptions(command, terminal, choosesFiles: false);
         command.SetAction(
             CommandContext.Action(
                 terminal,
@@ -85,7 +85,7 @@ internal static class BackupCommand
             all,
             scratch,
         };
-        var archive = new ArchiveOptions(command, choosesFiles: true);
+        var archive = new ArchiveOptions(command, terminal, choosesFiles: true);
         command.SetAction(
             CommandContext.Action(
                 terminal,
@@ -166,7 +166,7 @@ internal static class BackupCommand
             later,
             replaces,
         };
-        var archive = new ArchiveOptions(command, choosesFiles: true);
+        var archive = new ArchiveOptions(command, terminal, choosesFiles: true);
         command.SetAction(
             CommandContext.Action(
                 terminal,

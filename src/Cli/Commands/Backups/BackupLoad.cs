@@ -30,7 +30,7 @@ internal static class BackupLoad
         {
             file,
         };
-        var archive = new ArchiveOptions(command, choosesFiles: false);
+        var archive = new ArchiveOptions(command, terminal, choosesFiles: false);
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,

@@ -91,6 +91,6 @@ internal static class ColumnText
             _ => null,
         };
 
-    private static string TypeNameOf(Column column) =>
+    internal static string TypeNameOf(Column column) =>
         column.Format is Column.TimeFormat ? "time" : WireWords.Of(column.Type);
 }

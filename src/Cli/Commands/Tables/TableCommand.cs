@@ -29,7 +29,7 @@ internal static class TableCommand
     {
         var name = Name();
         var command = new Command("get", "Shows a table's definition, as JSON.") { name };
-        var moment = new MomentOptionsOf(command);
+        var moment = new MomentOptionsOf(command, terminal);
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,

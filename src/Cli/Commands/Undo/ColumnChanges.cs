@@ -36,6 +36,8 @@ internal sealed class ColumnChanges
     /// <summary>Whether an earlier row's member has a place now. A table without columns has one for any.</summary>
     internal bool IsInBoth(string name) => (_then.Count == 0 || _then.ContainsKey(name)) && !_dropped.Contains(name);
 
+    internal IEnumerable<Column> Dropped => _dropped.Select(name => _then[name]);
+
     internal IEnumerable<string> Describe() =>
         new (string Verb, string[] Names, string Effect)[]
         {

@@ -36,13 +36,9 @@ internal static class UndoCommand
         {
             Description = "Also overwrites rows that were changed later. Rows that were created later are always kept.",
         };
-        var keepWritten = new Option<bool>("--keep-written")
+        var alsoWritten = new Option<bool>("--also-written")
         {
-            Description = "Leaves every row that was written after the end point, even if it kept the wrong values.",
-        };
-        var noPlaceholders = new Option<bool>("--no-placeholders")
-        {
-            Description = "Rejects rows that would need a temporary unique value. --keep-written implies it.",
+            Description = "Also reverts the wrong values in rows that were written after the end point.",
         };
         var leased = new Option<bool>("--with-leased")
         {
@@ -86,16 +82,15 @@ internal static class UndoCommand
             prefix,
             columns,
             overwrite,
-            keepWritten,
-            noPlaceholders,
+            alsoWritten,
             leased,
             indexes,
             yes,
             archive,
             scratch,
         };
-        var archiveOptions = new ArchiveOptions(command, choosesFiles: true);
-        var until = new MomentOptionsOf(command, untilRevision, untilTime);
+        var archiveOptions = new ArchiveOptions(command, terminal, choosesFiles: true);
+        var until = new MomentOptionsOf(command, terminal, untilRevision, untilTime);
         command.Validators.Add(result =>
         {
             if (result.Given(untilRevision) < 1)
@@ -148,9 +143,7 @@ internal static class UndoCommand
                 Only = [.. (parsed.GetValue(columns) ?? []).Distinct()],
                 Writes = parsed.GetValue(yes),
                 WithIndexes = parsed.GetValue(indexes),
-                KeepsWritten = parsed.GetValue(keepWritten),
-                // A repeated undo would take the write of a placeholder for a client's, and keep that row.
-                ForbidsPlaceholders = parsed.GetValue(noPlaceholders) || parsed.GetValue(keepWritten),
+                AlsoWritten = parsed.GetValue(alsoWritten),
                 Archive = parsed.GetValue(archive),
                 ArchiveOptions = [.. arguments.Select(NameOf), .. (string[])(directory is null ? [] : [scratch.Name])],
             };
@@ -176,8 +169,6 @@ internal static class UndoCommand
         {
             (null, null) or (not null, not null) =>
                 $"Specify one of {ToTime} and {ToRevision}: the last moment before the mistake.",
-            ([var moment], _) when !Measures.TryReadMoment(moment.Value, out _) =>
-                $"{ToTime} takes {Measures.MomentForm}.",
             (_, [var number]) when ReadRevision(number.Value) is null =>
                 $"{ToRevision} must be a revision of 1 or more.",
             _ => null,

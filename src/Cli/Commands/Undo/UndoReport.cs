@@ -1,12 +1,14 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
+using RaftCluster.Client;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
 /// <summary>
 /// Collects and prints the result of <c>raftctl undo</c>. Only the results of writes arrive concurrently.
 /// </summary>
-internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource? after, bool writes)
+internal sealed class UndoReport(UndoRequest request, UndoSource before, UndoSource? after)
 {
     private const int ShownKeys = 10;
     private const int ShownLines = 100;
@@ -15,6 +17,9 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
     private long _written;
 
     internal required bool WasDropped { get; init; }
+
+    /// <summary>The earlier columns that the table no longer has.</summary>
+    internal required Column[] DroppedColumns { get; init; }
 
     // The first four counters are of rows that the undone changes have deleted, updated, inserted, or left alone.
     internal long Missing { get; set; }
@@ -42,12 +47,6 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
     /// <summary>The rows that had an expiry, and got another one from the mistake.</summary>
     internal long OtherExpiries { get; set; }
 
-    /// <summary>The reverted rows that were written after the mistake, and still had its values.</summary>
-    internal long WrittenSince { get; set; }
-
-    /// <summary>The rows that get a put, although they may have hidden columns.</summary>
-    internal long Replaced { get; set; }
-
     internal long Planned { get; private set; }
 
     internal List<string> Notes { get; } = [];
@@ -55,6 +54,17 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
     internal List<LaterChange> ChangedAgain { get; } = [];
 
     internal ConcurrentQueue<RejectedRow> Rejected { get; } = new();
+
+    private bool LeavesRows => request.Plan.KeepsExisting && ChangedAgain.Count > 0;
+
+    private string AdviceOnLeftRows =>
+        after is null
+            ? "To revert only a wrong update, add its end with --until-time or --until-revision. --overwrite reverts "
+                + "every change since."
+        : ChangedAgain.Exists(static row => row.StillWrong)
+            ? "Check them. --also-written reverts the wrong values that they still have, and keeps their other "
+                + "changes. --overwrite also discards later changes of those values."
+        : "Check them. --overwrite reverts them too, and discards those changes.";
 
     internal static string Shown(string key) => RowText.Shortened(RowText.Escaped(key), max: 100);
 
@@ -70,7 +80,7 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 
     internal async Task PrintAsync(CommandContext context)
     {
-        AddNotesOnCounts();
+        AddAdvice();
         var rejected = Rejected.OrderBy(static row => row.Key, StringComparer.Ordinal).ToList();
         var lines = context.Json
             ? [JsonSerializer.Serialize(ToJson(rejected), CliJson.Default.UndoLine)]
@@ -81,7 +91,38 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
         }
     }
 
-    private void AddNotesOnCounts()
+    /// <summary>What an undo that has written could not bring back; null if it is complete.</summary>
+    internal (string Code, string Message, string Hint)? Shortfall(string? indexFailure) =>
+        this switch
+        {
+            _ when Rejected.TryPeek(out var first) => (
+                "rows-rejected",
+                $"{Rejected.Count} rows do not fit the table as it is now, such as {first}",
+                "The others were written. Remove the cause, and run this again."
+            ),
+            _ when indexFailure is not null => (
+                "index-failed",
+                indexFailure,
+                "The rows were written. Remove the cause, and run this again."
+            ),
+            { LeavesRows: true } => (
+                "rows-left",
+                $"left {Plural.Of(ChangedAgain.Count, "row")} with a later write, such as {Shown(ChangedAgain[0].Key)}",
+                AdviceOnLeftRows
+            ),
+            { Planned: 0, DroppedColumns: [var column, ..] } => (
+                "column-dropped",
+                $"no row was written, and the column {Shown(column.Name)} stays dropped",
+                $"To bring it back, {RecipeFor(column)}."
+            ),
+            _ => null,
+        };
+
+    private string RecipeFor(Column column) =>
+        $"run \"raftctl table add-column {request.Plan.Table} '{column.Name}:{ColumnText.TypeNameOf(column)}?'\", and "
+        + $"then undo with \"--column '{column.Name}' --overwrite\", from just before the drop and without an end point";
+
+    private void AddAdvice()
     {
         if (OtherExpiries > 0)
         {
@@ -91,23 +132,22 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
             );
         }
 
-        if (WrittenSince > 0)
+        Notes.AddRange(DroppedColumns.Select(column => $"to bring {Shown(column.Name)} back, {RecipeFor(column)}"));
+        if (Planned == 0 && !WasDropped && ChangedAgain.Count + DroppedColumns.Length + Leased.Count == 0)
         {
             Notes.Add(
-                $"{WrittenSince} of the rows to revert were written later, and kept the wrong values. If that may have "
-                    + "been on purpose, --keep-written leaves them"
+                after is null && Newer > 0
+                    ? "no earlier row is missing or changed. To delete rows that a mistake has inserted, add its end "
+                        + "with --until-time or --until-revision"
+                    : "no row needs a write. If the mistake is still there, specify an earlier point: "
+                        + "'raftctl watch --since TIME' shows the changes with their revisions"
             );
-        }
-
-        if (Replaced > 0)
-        {
-            Notes.Add($"replacing {Replaced} rows erases any values that they have in dropped or omitted columns");
         }
     }
 
     private UndoLine ToJson(List<RejectedRow> rejected) =>
         new(
-            plan.Table!,
+            request.Plan.Table!,
             before.Revision,
             WasDropped,
             Missing,
@@ -119,17 +159,20 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
             Notes,
             after?.Revision,
             after is null ? null : Inserted,
-            after is null ? null : ChangedAgain,
+            after is null && !LeavesRows ? null : ChangedAgain,
             rejected.Count == 0 ? null : rejected,
             Columns.Count == 0 ? null : Columns,
-            Splits
+            Splits,
+            request.Start.Time,
+            request.End.Time
         );
 
     /// <summary>The lines for people. Those that don't apply are null.</summary>
     private string?[] ToText(List<RejectedRow> rejected)
     {
+        var (plan, writes) = (request.Plan, request.Writes);
         var verb = writes ? "are" : "would be";
-        var laterChanges = plan.KeepsExisting ? "stay (--overwrite replaces them)" : $"{verb} replaced";
+        var laterChanges = plan.KeepsExisting ? "stay" : $"{verb} replaced";
         string[] changes = after is null
             ?
             [
@@ -142,6 +185,8 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
         return
         [
             after is null ? $"{plan.Table}, compared with {before.Name}:" : $"{plan.Table}, the changes {span}:",
+            request.Start.Time is { } start ? $"  --to-time is {TimeText.Of(start.UtcDateTime)}" : null,
+            request.End.Time is { } until ? $"  --until-time is {TimeText.Of(until.UtcDateTime)}" : null,
             WasDropped ? $"  the table was dropped, and {(writes ? "is" : "would be")} created again" : null,
             .. Notes.Select(note => $"  {note}"),
             $"  {Missing} rows are gone, and {verb} brought back",
@@ -150,7 +195,8 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
             Leased.Count > 0
                 ? $"  {Leased.Count} had a lease or a ttl, and are left out (--with-leased includes them)"
                 : null,
-            .. Listed(ChangedAgain, $"were changed again since, and those changes {laterChanges}"),
+            .. Listed(ChangedAgain, $"were written {(after is null ? "since" : "again since")}, and {laterChanges}"),
+            LeavesRows && !writes ? $"  {AdviceOnLeftRows}" : null,
             .. Listed(rejected, "can't be written"),
             .. Listed(Splits ?? [], "transactions would be split"),
             Planned > 0 ? $"keys: {string.Join(", ", _shownKeys)}{more}" : null,
@@ -167,12 +213,19 @@ internal sealed class UndoReport(ImportPlan plan, UndoSource before, UndoSource?
 }
 
 /// <summary>
-/// A change after the mistake to something that the mistake had changed. No columns mean the whole row.
+/// A write after the mistake to a row that the mistake had changed. No columns mean the whole row.
+/// <c>StillWrong</c> says that the write has kept a value of the mistake, possibly on purpose.
 /// </summary>
-internal sealed record LaterChange(string Key, bool Deleted = false, IReadOnlyList<string>? Columns = null)
+internal sealed record LaterChange(
+    string Key,
+    bool Deleted = false,
+    IReadOnlyList<string>? Columns = null,
+    bool StillWrong = false
+)
 {
     public override string ToString() =>
-        $"{UndoReport.Shown(Key)}: {(Deleted ? "deleted" : string.Join(", ", Columns ?? ["written"]))}";
+        $"{UndoReport.Shown(Key)}: {(Deleted ? "deleted" : string.Join(", ", Columns ?? ["written"]))}"
+        + (StillWrong ? " (still has a wrong value)" : "");
 }
 
 internal sealed record RejectedRow(string Key, string Reason)
@@ -197,5 +250,7 @@ internal sealed record UndoLine(
     IReadOnlyList<LaterChange>? ChangedAgain,
     IReadOnlyList<RejectedRow>? Rejected,
     IReadOnlyDictionary<string, long>? Columns,
-    IReadOnlyList<SplitTransaction>? SplitTransactions
+    IReadOnlyList<SplitTransaction>? SplitTransactions,
+    DateTimeOffset? Time,
+    DateTimeOffset? UntilTime
 );

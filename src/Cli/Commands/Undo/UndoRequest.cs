@@ -28,11 +28,11 @@ internal sealed record UndoRequest(ImportPlan Plan, UndoMoment Start, UndoMoment
     /// <summary>Whether indexes come back that may have been dropped on purpose.</summary>
     internal required bool WithIndexes { get; init; }
 
-    /// <inheritdoc cref="UndoRules.KeepsWritten"/>
-    internal required bool KeepsWritten { get; init; }
+    /// <summary>Whether a wrong value is reverted although a later write to its row has kept it.</summary>
+    internal required bool AlsoWritten { get; init; }
 
-    /// <inheritdoc cref="UndoWriter.ForbidsPlaceholders"/>
-    internal required bool ForbidsPlaceholders { get; init; }
+    /// <inheritdoc cref="UndoRules.KeepsWritten"/>
+    internal bool KeepsWritten => Plan.KeepsExisting && !AlsoWritten;
 
     /// <summary>Null to read the earlier rows from the cluster's history.</summary>
     internal required string? Archive { get; init; }
@@ -46,8 +46,8 @@ internal sealed record UndoRequest(ImportPlan Plan, UndoMoment Start, UndoMoment
         {
             { Only: not [], Plan.HasColumns: false } => ("--column needs --table, because kv has no columns", null),
             _ when End.Time < Start.Time || End.Revision < Start.Revision => (Reversed, "See 'raftctl --help'."),
-            { KeepsWritten: true } and ({ Plan.KeepsExisting: false } or { End.IsGiven: false }) => (
-                "--keep-written needs --until-revision or --until-time, and excludes --overwrite",
+            { AlsoWritten: true, End.IsGiven: false } => (
+                "--also-written needs --until-time or --until-revision",
                 null
             ),
             _ when (End.Time ?? Start.Time) > now + _clockTolerance => (

@@ -32,21 +32,6 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
 
     internal UndoStep? Decide(Row? before, Row? after, Row? now)
     {
-        var step = Choose(before, after, now);
-        var isWrittenSince = after is not null && now is not null && after.Revision != now.Revision;
-        if (step is null || !isWrittenSince || !plan.KeepsExisting || KeepsWritten)
-        {
-            return step;
-        }
-
-        report.WrittenSince++;
-        return step with { IsWrittenSince = true };
-    }
-
-    private bool IsKeptAsWritten(Row after, Row now) => KeepsWritten && after.Revision != now.Revision;
-
-    private UndoStep? Choose(Row? before, Row? after, Row? now)
-    {
         var hasEndPoint = History is not null;
         if (Only is [])
         {
@@ -55,8 +40,10 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
 
         // Without an end point, every difference may be a later write. It is counted, but needs --overwrite.
         var step = RevertOnlyColumns(before, hasEndPoint ? after : now, now);
-        return hasEndPoint || !plan.KeepsExisting ? step : null;
+        return hasEndPoint || step is null || OverwritesChanged(step.Key) ? step : null;
     }
+
+    private bool IsKeptAsWritten(Row after, Row now) => KeepsWritten && after.Revision != now.Revision;
 
     /// <summary>Reverts the chosen columns of a row that exists, and keeps its expiry.</summary>
     private UndoStep? RevertOnlyColumns(Row? before, Row? after, Row? now)
@@ -72,7 +59,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
 
         // A faulty job also changes the rows that clients insert while it runs. Those go back to their first value.
         var correct = before ?? History?.AsInserted(after);
-        var isComparable = before?.Revision != after.Revision || KeptColumns;
+        var isComparable = before?.Revision != after.Revision || KeptColumns || History is null;
         if (correct is null || !isComparable || RevertColumns(correct, after, now) is not { } step)
         {
             _ = before is null ? report.Newer++ : report.Unchanged++;
@@ -97,7 +84,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
         else if (!LeavesOutLeased(before))
         {
             _ = now is null ? report.Missing++ : report.Changed++;
-            return now is null || !plan.KeepsExisting
+            return now is null || OverwritesChanged(now.Key)
                 ? UndoStep.Restoring(before, now, columns.Fit(before, now), plan)
                 : null;
         }
@@ -162,8 +149,7 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
 
         var step = plan.HasColumns ? RevertColumns(before, after, now) : RevertValue(before, after, now);
         var gaveExpiry = before.Lease is null && after.Lease is not null && now.Lease is not null;
-        var isExpiryUntouched = now.Lease == after.Lease && !IsKeptAsWritten(after, now);
-        var hasWrongExpiry = gaveExpiry && (isExpiryUntouched || OverwritesLater(new(now.Key)));
+        var hasWrongExpiry = gaveExpiry && MayRevert(after, now, isChangedLater: now.Lease != after.Lease);
         if (step is null && !hasWrongExpiry)
         {
             return null;
@@ -181,13 +167,8 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
 
     private UndoStep? RevertValue(Row before, Row after, Row now)
     {
-        // A put of the same value is a later write too, but a move of the expiry is not.
-        var isUntouched =
-            HasValueOf(after, now)
-            && !IsKeptAsWritten(after, now)
-            && !History!.WasChangedLater(now.Key, UndoHistory.WholeValue)
-            && (!History.WasWrittenLater(now.Key) || now.Lease is not null || after.Lease is not null);
-        return !HasValueOf(before, after) && !HasValueOf(before, now) && (isUntouched || OverwritesLater(new(now.Key)))
+        var isChangedLater = !HasValueOf(after, now) || History!.WasChangedLater(now.Key, UndoHistory.WholeValue);
+        return !HasValueOf(before, after) && !HasValueOf(before, now) && MayRevert(after, now, isChangedLater)
             ? UndoStep.Restoring(before, now, before.Value, plan)
             : null;
     }
@@ -204,15 +185,16 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
             .Where(name => columns.IsInBoth(name) && !right.Agrees(wrong, name) && !right.Agrees(row, name))
             .ToList();
 
-        // A placeholder is a temporary unique value that an interrupted undo has left, and so no later change.
-        var isWholeRowNewer = after.Created != now.Created || IsKeptAsWritten(after, now);
         var changedLater = reverted.FindAll(name =>
-            (isWholeRowNewer || !row.Agrees(wrong, name) || History?.WasChangedLater(now.Key, name) == true)
-            && !UniqueValues.IsPlaceholder(row[name], table, now.Key, name)
+            after.Created != now.Created || !row.Agrees(wrong, name) || History?.WasChangedLater(now.Key, name) == true
         );
-        if (changedLater.Count > 0 && !OverwritesLater(new(now.Key, Columns: changedLater)))
+        var kept = IsKeptAsWritten(after, now) ? [.. reverted] : changedLater;
+        if (
+            kept.Count > 0
+            && !OverwritesLater(new(now.Key, Columns: kept, StillWrong: kept.Count > changedLater.Count))
+        )
         {
-            _ = reverted.RemoveAll(changedLater.Contains);
+            _ = reverted.RemoveAll(kept.Contains);
         }
 
         var fitsPatch = reverted.TrueForAll(name => FitsPatch(right[name], row[name]));
@@ -258,6 +240,13 @@ internal sealed class UndoRules(ImportPlan plan, TableDefinition table, ColumnCh
         report.Leased.AddRange(isLeftOut ? [row.Key] : []);
         return isLeftOut;
     }
+
+    /// <summary>Whether a row's wrong value or expiry is reverted. If not, the row is listed.</summary>
+    private bool MayRevert(Row after, Row now, bool isChangedLater) =>
+        !(isChangedLater || IsKeptAsWritten(after, now)) || OverwritesLater(new(now.Key, StillWrong: !isChangedLater));
+
+    // With --overwrite, every changed row is reverted, and a list of them would tell nothing.
+    private bool OverwritesChanged(string key) => !plan.KeepsExisting || OverwritesLater(new(key));
 
     /// <summary>Lists a change that came after the mistake, and returns whether it is reverted too.</summary>
     private bool OverwritesLater(LaterChange change)

@@ -27,9 +27,13 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
             return exitCode;
         }
 
-        var report = new UndoReport(request.Plan, before, after, request.Writes)
+        var report = new UndoReport(request, before, after)
         {
             WasDropped = now.Definition is null,
+            DroppedColumns =
+                request.Only is [] && now.Definition is { } present
+                    ? [.. new ColumnChanges(before.Definition!, present).Dropped]
+                    : [],
         };
         report.Notes.AddRange(note is null ? [] : [note]);
         report.Notes.AddRange(DescribeLimits(before.Definition!, now.Definition));
@@ -56,24 +60,9 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
             : await indexes.RestoreAsync(lostIndexes, isAsked: request.WithIndexes || after is not null);
         await NoteSubscriptionsAsync(report);
         await report.PrintAsync(context);
-        if (request.Writes && report.Rejected.TryPeek(out var first))
-        {
-            return context.Fail(
-                ExitCodes.Rejected,
-                "rows-rejected",
-                $"{report.Rejected.Count} rows do not fit the table as it is now, such as {first}",
-                "The others were written. Remove the cause, and run this again."
-            );
-        }
-
-        return failure is null
-            ? ExitCodes.Ok
-            : context.Fail(
-                ExitCodes.Rejected,
-                "index-failed",
-                failure,
-                "The rows were written. Remove the cause, and run this again."
-            );
+        return request.Writes && report.Shortfall(failure) is var (code, message, hint)
+            ? context.Fail(ExitCodes.Rejected, code, message, hint)
+            : ExitCodes.Ok;
     }
 
     private async Task RecreateAsync(TableDefinition table)
@@ -103,15 +92,10 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
             History = history,
             KeepsWritten = request.KeepsWritten,
         };
-        var hidden = await HiddenColumnValues.OpenAsync(now, report, context.Cancellation);
-        var warnings = request.Writes ? context.Terminal.Error : null;
-        var steps = Steps(before, after, now, rules, report).Select(step => hidden.Keep(step, warnings));
+        var hidden = await HiddenColumnValues.OpenAsync(now, context.Cancellation);
+        var steps = Steps(before, after, now, rules, report).Select(hidden.Keep);
         var isConditional = request.Plan.KeepsExisting || after is not null || request.Only is not [];
-        var writer = new UndoWriter(context, now, table, report, isConditional)
-        {
-            KeepsWritten = request.KeepsWritten,
-            ForbidsPlaceholders = request.ForbidsPlaceholders,
-        };
+        var writer = new UndoWriter(context, now, table, report, isConditional) { KeepsWritten = request.KeepsWritten };
         await (request.Writes ? writer.WriteAsync(steps) : writer.PreviewAsync(steps));
         if (history is not null && !request.Writes)
         {

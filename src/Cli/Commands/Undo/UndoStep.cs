@@ -17,9 +17,6 @@ internal sealed record UndoStep(string Key, Row? Present, ImportedRow? Target)
     /// <summary>The patch that is sent in place of a put, to keep hidden columns; null for none.</summary>
     internal byte[]? SetSteps { get; init; }
 
-    /// <summary>Whether a write after the mistake kept the faulty values, possibly on purpose.</summary>
-    internal bool IsWrittenSince { get; init; }
-
     internal bool IsPatch => Patched is not null || SetSteps is not null;
 
     internal ReadOnlyMemory<byte> ToPatch() => SetSteps?.AsMemory() ?? new RowColumns(Target!.Value).ToJson(Patched);

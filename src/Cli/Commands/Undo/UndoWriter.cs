@@ -26,9 +26,8 @@ internal sealed class UndoWriter(
 
     private const int Concurrency = 256;
     private const int BatchItems = 1_000;
-    private const string ChangedMeanwhile = "a client has written meanwhile";
+    private const string ChangedMeanwhile = "a client has written it meanwhile";
 
-    private readonly Lock _warning = new();
     private readonly UniqueValues _unique = new(live, context.Cancellation);
     private readonly ConcurrentDictionary<string, UndoStep> _waiting = new();
     private readonly ConcurrentQueue<(string Key, (string Index, string Key) Holder)> _waits = new();
@@ -43,9 +42,6 @@ internal sealed class UndoWriter(
 
     /// <summary>Whether a concurrent write to any column keeps a row from being reverted.</summary>
     internal bool KeepsWritten { get; init; }
-
-    /// <summary>Whether rows that can exchange their unique values only through placeholders are rejected.</summary>
-    internal bool ForbidsPlaceholders { get; init; }
 
     private ParallelOptions Concurrently =>
         new() { MaxDegreeOfParallelism = Concurrency, CancellationToken = context.Cancellation };
@@ -76,18 +72,7 @@ internal sealed class UndoWriter(
             }
         }
 
-        if (ForbidsPlaceholders)
-        {
-            foreach (var group in WriteOrder.Groups(_waiting.Keys.Except(FindBlocked(losers)), WaitsFor))
-            {
-                if (group.FindAll(_waiting.ContainsKey) is var cycle && NeedsPlaceholders(cycle))
-                {
-                    RejectCycle(cycle);
-                    losers.UnionWith(cycle);
-                }
-            }
-        }
-
+        _ = RejectLargeCycles(_waiting.Keys.Except(FindBlocked(losers)), losers);
         RejectBlocked(losers);
     }
 
@@ -96,14 +81,7 @@ internal sealed class UndoWriter(
         await Parallel.ForEachAsync(steps, Concurrently, (step, stop) => WriteAsync(step, mayWait: true, stop));
         await Parallel.ForEachAsync(_waiting.Values, Concurrently, (step, _) => FindWaitsAsync(step));
         RejectBlocked([]);
-
-        List<List<string>> groups = [];
-        foreach (var group in WriteOrder.Groups(_waiting.Keys, WaitsFor))
-        {
-            groups.AddRange(NeedsPlaceholders(group) ? await BreakCyclesAsync(group) : [group]);
-        }
-
-        await WriteGroupsAsync(groups);
+        await WriteGroupsAsync(RejectLargeCycles(_waiting.Keys, []));
     }
 
     private async ValueTask FindWaitsAsync(UndoStep step, UniqueClaims? claims = null)
@@ -111,15 +89,32 @@ internal sealed class UndoWriter(
         foreach (var holder in await _unique.FindHoldersAsync(step, claims))
         {
             _waits.Enqueue((step.Key, holder));
-            if (ForbidsPlaceholders)
-            {
-                // A preview needs the sizes of the waiting rows.
-                _waiting[step.Key] = step;
-            }
+
+            // A preview needs the sizes of the waiting rows.
+            _waiting[step.Key] = step;
         }
     }
 
-    private bool NeedsPlaceholders(List<string> group) => group.Count > 1 && !FitsTransaction(group);
+    /// <summary>Sorts the waiting rows into groups, and returns those that a transaction can hold.</summary>
+    private List<List<string>> RejectLargeCycles(IEnumerable<string> keys, HashSet<string> rejected)
+    {
+        List<List<string>> groups = [];
+        foreach (var group in WriteOrder.Groups(keys, WaitsFor))
+        {
+            var waiting = group.FindAll(_waiting.ContainsKey);
+            if (waiting.Count > 1 && !FitsTransaction(waiting))
+            {
+                RejectCycle(waiting);
+                rejected.UnionWith(waiting);
+            }
+            else
+            {
+                groups.Add(waiting);
+            }
+        }
+
+        return groups;
+    }
 
     private void RejectCycle(List<string> group)
     {
@@ -153,48 +148,6 @@ internal sealed class UndoWriter(
         }
     }
 
-    /// <summary>Gives placeholders to the rows that an earlier row of their group waits for.</summary>
-    /// <returns>A group for each row; none if the rows are rejected instead.</returns>
-    private async Task<List<List<string>>> BreakCyclesAsync(List<string> group)
-    {
-        if (ForbidsPlaceholders)
-        {
-            RejectCycle(group);
-            return [];
-        }
-
-        await context.Terminal.Error.WriteLineAsync(
-            $"raftctl: warning: {group.Count} rows exchange unique values, and do not fit in one transaction. Some get "
-                + "a temporary value. If this command is interrupted, run it again."
-        );
-        var places = group.Index().ToDictionary(static each => each.Item, static each => each.Index);
-        var awaited = group.SelectMany((key, at) => WaitsFor[key].Where(other => places.GetValueOrDefault(other) > at));
-        await Parallel.ForEachAsync(
-            awaited.Distinct(),
-            Concurrently,
-            async (key, _) =>
-            {
-                var step = _waiting[key];
-                var vacating = _unique.Vacating(step);
-
-                // The new revision vouches for the whole row only if the old one still held.
-                var result = await CommitAsync([vacating], byColumns: false);
-                var revision = result.Succeeded ? result.Revision : step.Present!.Revision;
-                if (
-                    result.Succeeded
-                    || (MayIgnoreOtherColumns(step) && (await CommitAsync([vacating], byColumns: true)).Succeeded)
-                )
-                {
-                    _waiting[key] = step with
-                    {
-                        Present = step.Present! with { Value = vacating.Target!.Value, Revision = revision },
-                    };
-                }
-            }
-        );
-        return group.ConvertAll(static key => new List<string> { key });
-    }
-
     /// <summary>
     /// Writes groups in their order, in one transaction. If that is too large or fails, it halves them.
     /// </summary>
@@ -218,10 +171,10 @@ internal sealed class UndoWriter(
                 return;
             }
         }
-        catch (RaftClusterException tooSlow) when (tooSlow.Code == "too-large" && groups.Count == 1)
+        catch (RaftClusterException tooLarge) when (tooLarge.Code == "too-large" && groups.Count == 1)
         {
-            // Only the node knows whether a cycle fits into its --max-write-work.
-            await WriteGroupsAsync(await BreakCyclesAsync(keys));
+            // Only the node knows the sizes of the stored rows that a cycle patches.
+            RejectCycle(keys);
             return;
         }
         catch (RaftClusterException unfit) when (IsRowError(unfit))
@@ -249,12 +202,6 @@ internal sealed class UndoWriter(
 
     private async ValueTask WriteAsync(UndoStep step, bool mayWait, CancellationToken stop)
     {
-        // Only a row's first attempt may wait.
-        if (mayWait && step.IsWrittenSince)
-        {
-            WarnOfLaterWrite(step);
-        }
-
         try
         {
             if (step.Present is null || !(isConditional || step.IsPatch))
@@ -305,22 +252,14 @@ internal sealed class UndoWriter(
         {
             report.CountWritten(1);
         }
+        else
+        {
+            Reject(row.Key, ChangedMeanwhile);
+        }
     }
 
     // A row with a busy counter is never at the revision that was compared. Its patch requires only its own columns.
     private bool MayIgnoreOtherColumns(UndoStep step) => step.Patched is not null && !KeepsWritten;
-
-    /// <summary>Precedes the write, because an interrupted command prints no report.</summary>
-    private void WarnOfLaterWrite(UndoStep step)
-    {
-        lock (_warning)
-        {
-            context.Terminal.Error.WriteLine(
-                $"raftctl: warning: since the mistake, a client may have written the row {UndoReport.Shown(step.Key)}. "
-                    + "If it stored the faulty values on purpose, store them again after the undo."
-            );
-        }
-    }
 
     private async Task<bool> TryCommitAsync(List<UndoStep> steps)
     {
@@ -330,10 +269,6 @@ internal sealed class UndoWriter(
                 : RevisionOf(await CommitAsync(steps, byColumns: false));
         if (written is null && steps.Exists(MayIgnoreOtherColumns))
         {
-            // Any of these rows may be the one that has a new revision.
-            steps
-                .FindAll(step => live.Plan.KeepsExisting && MayIgnoreOtherColumns(step) && !step.IsWrittenSince)
-                .ForEach(WarnOfLaterWrite);
             written = RevisionOf(await CommitAsync(steps, byColumns: true));
         }
 
@@ -445,10 +380,5 @@ internal sealed class UndoWriter(
     private static bool IsRowError(RaftClusterException failure) =>
         failure.Code is "malformed" or "unique-violation" or "too-large" or "absent" or "conflict-open";
 
-    private void Reject(string key, string reason)
-    {
-        var left = _waiting.GetValueOrDefault(key)?.Present is { } row ? _unique.PlaceholdersIn(row).ToList() : [];
-        var advice = left is [] ? "" : $"; undo has put a temporary value into {string.Join(", ", left)}";
-        report.Rejected.Enqueue(new(key, reason + advice));
-    }
+    private void Reject(string key, string reason) => report.Rejected.Enqueue(new(key, reason));
 }

@@ -1,9 +1,6 @@
-using System.Buffers.Binary;
 using System.Collections.Concurrent;
-using System.Security.Cryptography;
 using System.Text.Json;
 using RaftCluster.Client;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
@@ -19,9 +16,6 @@ internal sealed class UniqueValues(UndoSource live, CancellationToken cancellati
     ];
 
     private readonly ConcurrentDictionary<(string Index, string Key), bool> _released = new();
-
-    internal static bool IsPlaceholder(JsonElement value, TableDefinition table, string key, string column) =>
-        PlaceholderOf(table, key, column) is { } placeholder && RowColumns.AreEqual(value, placeholder);
 
     /// <summary>Whether a step that was passed to <see cref="FindHoldersAsync"/> gives that value up.</summary>
     internal bool IsReleased((string Index, string Key) holder) => _released.ContainsKey(holder);
@@ -58,35 +52,6 @@ internal sealed class UniqueValues(UndoSource live, CancellationToken cancellati
         return holders;
     }
 
-    /// <summary>Returns the patch that frees a row's unique values, by replacing them with placeholders.</summary>
-    internal UndoStep Vacating(UndoStep step)
-    {
-        var (row, target) = (new RowColumns(step.Present!.Value), new RowColumns(step.Target!.Value));
-        List<string> patched = [];
-        foreach (var name in _indexes.SelectMany(static index => index.Columns).Distinct())
-        {
-            if (!row.Agrees(target, name) && PlaceholderOf(live.Definition!, step.Key, name) is { } placeholder)
-            {
-                row[name] = placeholder;
-                patched.Add(name);
-            }
-        }
-
-        return step with
-        {
-            Target = step.Target with { Value = row.ToJson() },
-            Patched = patched,
-            SetSteps = null,
-        };
-    }
-
-    /// <summary>The columns in which a live row has a placeholder.</summary>
-    internal IEnumerable<string> PlaceholdersIn(Row row)
-    {
-        var values = new RowColumns(row.Value);
-        return values.Names.Where(name => IsPlaceholder(values[name], live.Definition!, row.Key, name));
-    }
-
     /// <summary>Adds the constant defaults that a put would store in the columns which a row lacks.</summary>
     private RowColumns WithDefaults(ImportedRow? target)
     {
@@ -107,21 +72,6 @@ internal sealed class UniqueValues(UndoSource live, CancellationToken cancellati
         }
 
         return row;
-    }
-
-    // The value follows from the key, so that a repeated undo can tell it from a client's write.
-    private static JsonElement? PlaceholderOf(TableDefinition table, string key, string name)
-    {
-        var hash = BinaryPrimitives.ReadInt64LittleEndian(SHA256.HashData(KeyText.ToBytes(key))) >>> 14;
-        return table.Columns?.FirstOrDefault(column => column.Name == name) switch
-        {
-            { Format: Column.TimeFormat } => JsonElement.Parse(
-                $"\"{TimeText.Of(new DateTime(hash * TimeSpan.TicksPerMicrosecond, DateTimeKind.Utc))}\""
-            ),
-            { Type: ColumnType.Text } => JsonElement.Parse($"\"undo-{hash}\""),
-            { Type: ColumnType.Number } => JsonElement.Parse($"-{hash}"),
-            _ => null,
-        };
     }
 
     private async Task<string?> FindHolderAsync(IndexInfo index, RowColumns row, string? prefix)

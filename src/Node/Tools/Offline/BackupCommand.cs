@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.RegularExpressions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
@@ -15,7 +14,7 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <summary>
 /// <c>raftcluster-node backup</c>: verifies backups and restores them into data folders, without a running node.
 /// </summary>
-internal static partial class BackupCommand
+internal static class BackupCommand
 {
     public const string Help = """
         raftcluster-node backup: checks backups and restores them, without a running node
@@ -287,13 +286,9 @@ internal static partial class BackupCommand
 
         if (arguments["--to-time"] is { } text)
         {
-            // Without an offset, the result would depend on the machine's time zone.
-            if (
-                !Rfc3339().IsMatch(text)
-                || !DateTimeOffset.TryParse(text.ToUpperInvariant(), CultureInfo.InvariantCulture, out var time)
-            )
+            if (TypedMoment.Read(text, TimeProvider.System, out var time) is { } error)
             {
-                return $"--to-time '{text}' is not a time with an offset, such as 2027-01-31T17:59:00Z";
+                return $"--to-time {error}";
             }
 
             target = target with { Time = time };
@@ -309,9 +304,6 @@ internal static partial class BackupCommand
             ? $"--rows-later can't be combined with {targetOption}: leave out the later files instead"
             : null;
     }
-
-    [GeneratedRegex(@"^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d)\z")]
-    private static partial Regex Rfc3339();
 
     /// <summary>Reads the options of <c>restore</c>. Returns the usage error, or null.</summary>
     private static string? ReadRestore(OfflineArguments arguments, out BackupRestore? restore)

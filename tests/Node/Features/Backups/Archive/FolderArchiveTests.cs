@@ -65,7 +65,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         Assert.Equal(ExitCode.Ok, (await RestoreAsync("--to-time", range.GetProperty("fromTime").GetString()!)).Code);
         (await RestoreAsync("--to-time", "2999-01-01T00:00:00+01:00")).Fails(ExitCode.Usage, "has revisions");
         (await RestoreAsync("--to-time", "2020-01-01T00:00:00Z")).Fails(ExitCode.Usage, "has revisions");
-        (await RestoreAsync("--to-time", "2999-01-01T00:00:00")).Fails(ExitCode.Usage, "with an offset");
+        (await RestoreAsync("--to-time", "52w ago")).Fails(ExitCode.Usage, "has revisions");
     }
 
     [Theory]
