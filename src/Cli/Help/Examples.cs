@@ -247,7 +247,7 @@ internal static class Examples
         ],
         ["undo"] =
         [
-            "raftctl undo --table orders --to-time 2027-01-31T14:04:00+01:00",
+            "raftctl undo --table orders --to-time '10m ago'",
             "raftctl undo --table users --to-revision 1234 --until-revision 1290 --column plan --yes",
             "raftctl undo --prefix prices/ --to-revision 1234 --overwrite --yes",
             "raftctl undo --table orders --to-time 2027-01-20T09:00:00Z --archive /backups",
