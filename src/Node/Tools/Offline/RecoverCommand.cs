@@ -248,7 +248,7 @@ internal static class RecoverCommand
             $"DONE. {folder.Path} is now node {identity.Node}, "
                 + $"the only member of the new cluster {identity.ClusterId}, epoch {identity.Epoch}."
         );
-        output.WriteLine($"Now {RevisionRaise.Describe(recovery.RaisedTo!.Value)}.");
+        output.WriteLine($"Now {RevisionRaise.Describe(recovery.Trial!.Revision, recovery.RaisedTo!.Value)}.");
         output.WriteLine($"The old files are kept in {Path.Combine(folder.Path, $"before-epoch-{identity.Epoch}")}.");
         output.WriteLine("NEVER START A NODE ON THE OTHER OLD DIRECTORIES AGAIN: they belong to the old cluster.");
         output.WriteLine("KEEP THEM until you have checked the new cluster and backed it up.");

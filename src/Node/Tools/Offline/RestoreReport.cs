@@ -80,7 +80,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
         );
         VerifiedBackup.PrintTime(output, position);
         VerifiedBackup.Print(output, restored.Leaderless);
-        output.WriteLine(RevisionRaise.Describe(raisedTo));
+        output.WriteLine(RevisionRaise.Describe(position.Revision, raisedTo));
         StartCommands.Print(output, data, identity);
         if (restored.Subscriptions > 0)
         {

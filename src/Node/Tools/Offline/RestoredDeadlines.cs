@@ -28,8 +28,8 @@ internal static class RestoredDeadlines
         var last = chain.Last;
 
         // Only the full backup has deadlines. Later files show no renewals, only that a lease still existed.
-        var savedAt = chain.Backups[0].Header.CreatedAt.ToUnixTimeMilliseconds();
-        var aliveAt = reached.Revision == last.Revision ? last.CreatedAt.ToUnixTimeMilliseconds() : reached.Time / 1000;
+        var savedAt = DateOf(chain.Backups[0].Header);
+        var aliveAt = reached.Revision == last.Revision ? DateOf(last) : reached.Time / 1000;
         foreach (var transaction in Transactions(rows, oldEpochs: [last.Epoch], savedAt, aliveAt, now))
         {
             RevisionRaise.Apply(rows, [transaction]);
@@ -48,6 +48,10 @@ internal static class RestoredDeadlines
             await RevisionRaise.AppendAsync(rows, log, [transaction]);
         }
     }
+
+    /// <summary>A node whose clock is behind dates a backup too early, which must not end any lease.</summary>
+    private static long DateOf(BackupHeader backup) =>
+        Math.Max(backup.CreatedAt.ToUnixTimeMilliseconds(), backup.Time / 1000);
 
     /// <param name="oldEpochs">The epochs whose deadlines count. The new one follows the last.</param>
     /// <param name="savedAt">The time at which the saved lease clock is taken to stand.</param>

@@ -23,8 +23,8 @@ internal static class RevisionRaise
     /// <summary>Even an absurd clock must keep revisions below 2^53, up to which JavaScript is exact.</summary>
     private const long HighestTime = Operation.Compact.HighestRaise / 3 * 2;
 
-    public static string Describe(long raisedTo) =>
-        FormattableString.Invariant($"the revision continues at {raisedTo}, so that none is used twice");
+    public static string Describe(long restored, long raisedTo) =>
+        FormattableString.Invariant($"revision {raisedTo} follows revision {restored}, so that none is used twice");
 
     /// <summary>
     /// The revision to continue at: the time in microseconds. No cluster creates revisions that fast, so a later
