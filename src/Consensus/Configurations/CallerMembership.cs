@@ -58,6 +58,13 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
     /// <summary>A member as this node knows it; null for none.</summary>
     public Member? Find(string id) => configurations.Newest(log).Configuration.Find(id)?.Member;
 
+    /// <summary>
+    /// A caller's log report, without its committed entry if it lacks a committed configuration. That entry is then
+    /// older than this node's, or an old copy has committed it alone, and no candidate could ever have it.
+    /// </summary>
+    public LogReport CredibleReportOf(in Frame.HelloBody hello) =>
+        hello.Configuration < Settled.Index ? hello.LogReport with { Committed = default } : hello.LogReport;
+
     /// <summary>Determines a caller's membership status.</summary>
     /// <param name="knownIndex">The index of the newest configuration it knows.</param>
     public CallerStanding Of(string caller, long knownIndex)

@@ -117,7 +117,7 @@ internal sealed partial class PeerServer(
             // Timing skips the check of addresses, so its log report may be a clone's.
             if (hello.Channel != PeerChannel.Timing)
             {
-                identity.OnLogReport?.Invoke(hello.From, hello.HistorySpan, hello.LogReport);
+                identity.OnLogReport?.Invoke(hello.From, hello.HistorySpan, callers.CredibleReportOf(hello));
             }
 
             await served.RespondAsync(new(Frame.Welcome(CreateWelcome(hello))));

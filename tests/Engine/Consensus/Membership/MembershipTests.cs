@@ -197,12 +197,17 @@ public sealed class MembershipTests
     public async Task A_leader_of_a_moment_ago_waits_until_it_has_heard_of_those_who_count()
     {
         await using var cluster = TestCluster.Make(3);
-        cluster.Tune = options => options with { ElectionTimeout = TimeSpan.FromMinutes(30) };
+        cluster.Tune = options =>
+            options with
+            {
+                ElectionTimeout = TimeSpan.FromMinutes(30),
+                Failover = FailoverMode.Manual,
+            };
         await using var network = await OneWayNetwork.StartAsync(cluster);
+        await cluster.ElectFirstAsync("n2", Cancellation);
         network.Cut("n3");
-        await cluster.StopAsync("n1");
-        await cluster.StartAsync("n1", with: network.Route("n1"));
-        Assert.IsType<LeadershipResult.Done>(await cluster["n1"].FailOverAsync(Cancellation));
+        Assert.IsType<LeadershipResult.Done>(await cluster["n2"].HandOverAsync("n1", Cancellation));
+        await cluster["n1"].WaitForLeaderAsync(Cancellation);
         await WriteAsync(cluster["n1"], 1);
         var asked = cluster["n1"].ChangeMembersAsync(new MemberChange.Remove("n2"), Cancellation).AsTask();
         await WriteAsync(cluster["n1"], 10);
