@@ -61,7 +61,10 @@ public enum FailureKind : byte
     /// <summary>Another site has applied an earlier attempt, whose results mean nothing here.</summary>
     AppliedElsewhere = 18,
 
-    /// <summary>A site that was taken over by force may have applied an earlier attempt.</summary>
+    /// <summary>
+    /// An earlier attempt may have been applied. The detail is the site that may have done so; empty if the outcome
+    /// may have been evicted here.
+    /// </summary>
     InDoubt = 19,
 
     /// <summary>A path of a patch does not match the row. The outcome has the step and the cause.</summary>

@@ -150,11 +150,11 @@ internal interface IRowChanges
     /// <summary>Writes one of the <see cref="Notes"/>; an empty value clears it.</summary>
     void WriteNote(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value);
 
-    /// <summary>
-    /// The offset that is added to a revision to form a fence or a lease id. It is 0 until a restore or a recovery,
-    /// after which revision numbers are used again.
-    /// </summary>
+    /// <summary>The offset that is added to a revision to form a fence or a lease id.</summary>
     long IdOffset { get; set; }
+
+    /// <summary>The time of the newest outcome that was evicted from under its idempotency key; 0 for none.</summary>
+    long EvictedUntil { get; set; }
 
     /// <inheritdoc cref="Leases.LeftOverLeases.DropOf"/>
     long LeftOverDrop { get; set; }

@@ -26,6 +26,12 @@ public interface IRowReader : IDisposable
     /// </summary>
     void ChargeTo(IRowMeter meter) { }
 
+    /// <summary>
+    /// From now on, reads and counts leave out the rows whose <see cref="Leases.RowDeadlines"/> are at or before a time.
+    /// The sizes of tables and the change log still have them.
+    /// </summary>
+    void HideExpired(long time) { }
+
     /// <summary>Reads one row as it stood at a revision.</summary>
     /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision.</param>
     /// <returns>The row, or null when there was none.</returns>
@@ -73,6 +79,9 @@ public interface IRowReader : IDisposable
     /// Reads one of the <see cref="Notes"/>, small replicated values outside the rows; empty when there is none.
     /// </summary>
     byte[] ReadNote(ReadOnlySpan<byte> name) => [];
+
+    /// <summary>The notes between two names, in their order. They are read lazily.</summary>
+    IEnumerable<(byte[] Name, byte[] Value)> ReadNotes(byte[] start, byte[] exclusiveEnd) => [];
 
     /// <summary>The timelines up to this view's revision.</summary>
     Timelines Timelines => new([], Position.Revision);

@@ -13,7 +13,7 @@ public sealed record IdempotencyOptions(string Key, Hash128 RequestHash, long Ke
     /// <summary>The longest key, in bytes of UTF-8.</summary>
     public const int MaximumKeyLength = 512;
 
-    /// <summary>Links retries across sites. Only sites set it.</summary>
+    /// <summary>What is known about the earlier attempts, here and at other sites.</summary>
     public SiteAttempt Attempt { get; init; }
 
     /// <summary>The key and hash as the client sent them, before any site forwarded the request.</summary>
@@ -57,4 +57,10 @@ public readonly record struct SiteAttempt(ClientRequest? Original = null, long F
     /// because it can arrive after its own retry. Every site sets it; entries that 0.8.0 has written lack it.
     /// </summary>
     public bool IsUnmarked { get; init; }
+
+    /// <summary>
+    /// A time that is not after the first attempt. A retry's age omits its own time in the network, so
+    /// <see cref="FirstTriedAt"/> may be too late.
+    /// </summary>
+    internal long EarliestStart => Math.Max(1, FirstTriedAt - (10 * TimeSpan.MicrosecondsPerSecond));
 }

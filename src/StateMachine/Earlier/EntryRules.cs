@@ -39,6 +39,15 @@ internal readonly struct EntryRules(byte format)
     /// <summary>A marked retry from another site is recognized without a failover.</summary>
     public bool RecognizesMarkedRetries => format >= 10;
 
+    /// <summary>The lease of a row's TTL has a mark until it is first renewed.</summary>
+    public bool MarksDeadlines => format >= 11;
+
+    /// <summary>A marked retry fails if the outcome of its first attempt may have been evicted.</summary>
+    public bool TracksEvictions => format >= 11;
+
+    /// <summary>A raise of fences and lease ids gives generated keys no offset.</summary>
+    public bool RaisesOnlyIds => format >= 11;
+
     /// <summary>A proxy lease takes only rows of tables that the site of its client's lease shares.</summary>
     public bool ChecksProxyLeases => format >= 11;
 }

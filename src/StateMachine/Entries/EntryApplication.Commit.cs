@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.StateMachine;
@@ -129,7 +130,7 @@ internal sealed partial class EntryApplication
             if (row.IsChanged)
             {
                 BeginRevisionOnce(position, ref hasRevision);
-                Write(row, position.Revision + 1);
+                Write(row, position.Revision + 1, position.Time);
                 UpdateDerivedState(row, position.Revision + 1);
             }
         }
@@ -142,7 +143,7 @@ internal sealed partial class EntryApplication
         _changes.AddClear(removed.Table, removed.Range, removed.Size);
     }
 
-    private void Write(OverlayRow row, long revision)
+    private void Write(OverlayRow row, long revision, long time)
     {
         if (row.IsHidden)
         {
@@ -156,6 +157,11 @@ internal sealed partial class EntryApplication
         // Find also selects the row that _rows.Write and _rows.Remove act on.
         var found = _rows.Find(row.Id.Table, row.Id.Key);
         Invariant.Holds(found == row.Before, "a row must not change while a transaction is evaluated");
+        if (_rules.MarksDeadlines)
+        {
+            RowDeadlines.OnWrite(_rows, row.Id, found.Exists, row.Value.Span, revision, time);
+        }
+
         if (row.Metadata.Exists)
         {
             Span<byte> contentType = stackalloc byte[FieldLimits.MaximumContentTypeLength];

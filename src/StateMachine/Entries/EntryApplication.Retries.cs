@@ -38,15 +38,28 @@ internal sealed partial class EntryApplication
         );
 
     /// <summary>
-    /// Rejects a retry whose first attempt may be among the writes that a forced failover has left behind, or that a
-    /// copy has brought without their receipts. This comes before conditions and fences, whose failure would tell the
-    /// client that nothing was applied.
+    /// Rejects a retry whose first attempt may have been applied without a record here. Its outcome may have been
+    /// evicted, left behind by a forced failover, or missing from a copy. This comes before conditions and fences,
+    /// whose failure would tell the client that nothing was applied.
     /// </summary>
     private Outcome.Failed? FindDoubt(in AppliedPosition position, in TransactionView view, IdempotencyOptions key)
     {
         if (key.Attempt.FirstTriedAt == 0)
         {
             return null;
+        }
+
+        var since = key.Attempt.EarliestStart;
+        if (
+            _rules.TracksEvictions
+            && (
+                _rows.EvictedUntil >= since
+                || _storedOutcomes.MayHaveExpired(since, key, position.Time)
+                || _receipts.MayHaveExpired(since, key, position.Time)
+            )
+        )
+        {
+            return new Outcome.Failed(position.Revision, FailureKind.InDoubt, Operation: -1, Detail: "");
         }
 
         var written = view.Kind switch

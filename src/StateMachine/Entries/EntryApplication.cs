@@ -135,8 +135,12 @@ internal sealed partial class EntryApplication
         }
 
         // Evict the oldest outcomes that are stored under idempotency keys, if they exceed their limits.
-        _storedOutcomes.Complete(position.Time);
-        _receipts.Complete(position.Time);
+        var evicted = Math.Max(_storedOutcomes.Complete(position.Time), _receipts.Complete(position.Time));
+        if (_rules.TracksEvictions && evicted > _rows.EvictedUntil)
+        {
+            _rows.EvictedUntil = evicted;
+        }
+
         return position;
     }
 
@@ -294,7 +298,7 @@ internal sealed partial class EntryApplication
 
         // A few special transactions set a note: a small replicated value that is stored outside the rows.
         // The position's time stands still after a clock was ahead, so ids are raised to the leader's time.
-        Notes.ApplyIfNote(_rows, transaction, position with { Time = _leaderTime });
+        Notes.ApplyIfNote(_rows, transaction, position with { Time = _leaderTime }, _rules);
         var overlay = new Overlay(_rows, position);
         var outcome = TransactionEvaluation.Run(transaction, overlay, _guards, fences, _shared, _indexed);
         if (outcome is not Outcome.Transacted transacted)

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
+using RaftCluster.StateMachine.Earlier;
 using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.StateMachine;
@@ -9,7 +10,7 @@ namespace RaftCluster.StateMachine;
 /// the state hash. These notes exist:
 /// <code>
 /// refused-write  the size of the last write that the quota of the table kv rejected
-/// id-offset      a number that is added to new fences and lease ids, so that none repeats after a restore
+/// id-offset      a number that is added to new fences and lease ids, so that none repeats after a rollback
 /// id-offsets     the earlier offsets, each after the last id that it was used for
 /// offset-keys    that keys which are generated from revisions get that offset too
 /// gaps           the revisions that restores have skipped: see <see cref="RevisionGaps"/>
@@ -18,6 +19,8 @@ namespace RaftCluster.StateMachine;
 /// fork NAME      where a restored or recovered incarnation began, and the access that it inherited
 /// lease-clock    how far the leaders have counted the leases: see <see cref="LeaseCheckpoint"/>
 /// lease:ID       the deadline of a lease on that clock
+/// deadline …     a lease that was never renewed: see <see cref="RowDeadlines"/>
+/// evicted        the time of the newest outcome that was evicted from under its idempotency key
 /// left-over      the revision of a drop whose leases are not all removed yet: see <see cref="LeftOverLeases"/>
 /// </code>
 /// </summary>
@@ -44,6 +47,8 @@ public static class Notes
 
     internal static ReadOnlySpan<byte> SkippedTo => "skipped-to"u8;
 
+    internal static ReadOnlySpan<byte> Evicted => "evicted"u8;
+
     internal static ReadOnlySpan<byte> TimelineList => "timelines"u8;
 
     /// <summary>The key prefix that sets the id offset. Clients can't use it, because it contains a NUL.</summary>
@@ -61,10 +66,7 @@ public static class Notes
 
     private static ReadOnlySpan<byte> Rejection => "refused-write"u8;
 
-    /// <summary>
-    /// The offset that is added to a revision to form a fence or a lease id. It is 0 until a restore or a recovery,
-    /// after which revision numbers are used again.
-    /// </summary>
+    /// <summary>The offset that is added to a revision to form a fence or a lease id.</summary>
     public static long IdOffsetOf(IRowReader rows) => ReadNumber(rows.ReadNote(IdOffset));
 
     /// <summary>The offset with which an id was formed, which may have been raised since.</summary>
@@ -102,14 +104,18 @@ public static class Notes
     }
 
     /// <summary>
-    /// Encodes the transaction that continues fences, lease ids and generated keys at its entry's time in microseconds.
-    /// No cluster creates revisions that fast, so they are above the ids of any history that was lost.
+    /// Encodes a leader's first transaction, which continues fences and lease ids at the time in microseconds. No
+    /// cluster creates revisions that fast, so they are above the ids of any history that was lost.
     /// </summary>
-    public static byte[] EncodeRaiseIds() =>
-        EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get(Table, RaiseIdsKey.ToArray())));
-
-    public static byte[] EncodeOffsetKeys() =>
-        EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get(Table, OffsetKeys.ToArray())));
+    /// <param name="rows">The rows to which it will be applied.</param>
+    /// <param name="stateVersion">The format of its entry.</param>
+    /// <param name="now">The time of its entry.</param>
+    public static byte[] EncodeRaiseIds(IRowReader rows, int stateVersion, long now) =>
+        // An older format would give generated keys the offset too, for good, so there the leader computes the offset.
+        new EntryRules((byte)stateVersion).RaisesOnlyIds
+        || rows.ReadNote(OffsetKeys).Length > 0
+            ? EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get(Table, RaiseIdsKey.ToArray())))
+            : EncodeIdOffset(Math.Max(IdOffsetOf(rows), now - rows.Position.Revision - 1));
 
     public static byte[] Encode(LeaseCheckpoint checkpoint) =>
         EntryCodec.EncodeTransaction(
@@ -188,7 +194,12 @@ public static class Notes
     }
 
     /// <summary>Writes a note if the transaction is one of those that set a note.</summary>
-    internal static void ApplyIfNote(IRowChanges rows, Transaction transaction, in AppliedPosition position)
+    internal static void ApplyIfNote(
+        IRowChanges rows,
+        Transaction transaction,
+        in AppliedPosition position,
+        EntryRules rules
+    )
     {
         if (transaction.Then is not [Operation.Get { Table: Table, Key: var name }])
         {
@@ -206,7 +217,10 @@ public static class Notes
         else if (name.Span.SequenceEqual(RaiseIdsKey))
         {
             rows.RaiseIds(position.Revision, position.Time);
-            rows.OffsetsKeys = true;
+            if (!rules.RaisesOnlyIds)
+            {
+                rows.OffsetsKeys = true;
+            }
         }
         else if (name.Span.StartsWith(ForkPrefix) && transaction.Else is [Operation.Put { Value: var value }])
         {

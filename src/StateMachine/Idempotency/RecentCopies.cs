@@ -10,9 +10,6 @@ namespace RaftCluster.StateMachine.Idempotency;
 /// </summary>
 public static class RecentCopies
 {
-    /// <summary>A retry's age omits its time in the network, so its first attempt seems later than it was.</summary>
-    private const long MaxNetworkDelay = 10 * TimeSpan.MicrosecondsPerSecond;
-
     public static ReadOnlySpan<byte> Key => "$copies"u8;
 
     /// <summary>The transaction that records a copy, and forgets those whose receipts would have expired.</summary>
@@ -58,7 +55,7 @@ public static class RecentCopies
     /// <summary>A site whose copy of these tables may have brought a retry's first attempt; null for none.</summary>
     internal static string? FindSource(Row row, IEnumerable<string> tables, IdempotencyOptions retry, long now) =>
         Read(row, now, retry.KeepForMs)
-            .Where(copy => retry.Attempt.FirstTriedAt <= copy.Time + MaxNetworkDelay && tables.Contains(copy.Table))
+            .Where(copy => retry.Attempt.EarliestStart <= copy.Time && tables.Contains(copy.Table))
             .Select(static copy => copy.Site)
             .FirstOrDefault();
 

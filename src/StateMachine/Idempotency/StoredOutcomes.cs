@@ -39,6 +39,10 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     public StoredOutcome? Find(IdempotencyOptions options, long now) =>
         Read(options) is { } stored && !IsExpired(stored.Time, options, now) ? stored : null;
 
+    /// <summary>Whether <see cref="Find"/> may ignore an outcome from that time or later, as expired.</summary>
+    public bool MayHaveExpired(long since, IdempotencyOptions options, long now) =>
+        IsExpired(since, options, now) && records.Oldest() is { } oldest && IsExpired(oldest.Time, options, now);
+
     /// <summary>Stores an outcome, replacing any other under its key.</summary>
     public void Store(IdempotencyOptions options, long now, Outcome outcome, byte format)
     {
@@ -78,19 +82,24 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     /// <summary>
     /// Ends an entry. Evicts, oldest first, the outcomes that exceed the limits of the last request stored.
     /// </summary>
-    public void Complete(long now)
+    /// <returns>The time of the newest one that it has evicted; 0 for none.</returns>
+    public long Complete(long now)
     {
         if (_lastOptions is not { } options)
         {
-            return;
+            return 0;
         }
 
+        var evicted = 0L;
         var evictionsLeft = BaseEvictions + (EvictionsPerOutcome * _storedInEntry);
         while (evictionsLeft > 0 && records.Oldest() is { } oldest && MustEvict(oldest, options, now))
         {
             records.Forget(oldest);
+            evicted = oldest.Time;
             evictionsLeft--;
         }
+
+        return evicted;
     }
 
     private void Forget(byte[] key)

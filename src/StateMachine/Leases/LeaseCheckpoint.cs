@@ -2,7 +2,9 @@ namespace RaftCluster.StateMachine.Leases;
 
 /// <summary>The time at which a lease ends unless it is renewed.</summary>
 /// <param name="Created">The revision that created the lease, whose id may be used again.</param>
-/// <param name="Ms">The time on the <see cref="LeaseClock"/>; 0 withdraws the saved deadline.</param>
+/// <param name="Ms">
+/// The time on the <see cref="LeaseClock"/>; 0 withdraws the saved deadline, and the mark in <see cref="RowDeadlines"/>.
+/// </param>
 public readonly record struct LeaseDeadline(long Id, long Created, long Ms);
 
 /// <summary>
@@ -51,6 +53,12 @@ public sealed record LeaseCheckpoint(LeaseClock Clock, IReadOnlyList<LeaseDeadli
                 writer.I64(clock.Epoch);
                 writer.I64(deadline);
                 rows.WriteNote(NoteOf(key), deadline == 0 ? [] : note);
+
+                // Below state version 11 there is no mark, so this needs no rule of its own.
+                if (deadline == 0)
+                {
+                    RowDeadlines.Forget(rows, key);
+                }
             }
         }
     }

@@ -59,6 +59,9 @@ internal sealed class RecordedApplication(IRowChanges rows)
         // and after the write. The lease 0 means none.
         var leasesAfter = LeasesOfLock(row, value);
         var leasesBefore = LeasesOfLock(row, found.Exists ? rows.FoundValue : default);
+
+        // Renewals are not recorded, so the restore must withdraw the marks of the leases that it takes to be renewed.
+        RowDeadlines.OnWrite(rows, row, found.Exists, value, _transaction.Revision, _transaction.Time);
         rows.Write(after, contentType, value);
         _changes.AddWrite(found, row.Table, row.Key, contentType, value, version.Lease);
         if (version.Lease > 0)
@@ -80,6 +83,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
     {
         var found = Find(ChangeOperation.Delete, row);
         var leasesBefore = LeasesOfLock(row, rows.FoundValue);
+        RowDeadlines.OnWrite(rows, row, existed: true, value: [], _transaction.Revision, _transaction.Time);
         rows.Remove(_transaction.Revision);
         _changes.AddDelete(found, row.Table, row.Key);
         if (found.Lease > 0)

@@ -165,6 +165,10 @@ public sealed class HistoryReplay : IDisposable
             end = records.Find(key) is { } record
                 ? records.Index.KeyOf(OutcomeRecordInfo.Of(key, record) with { Time = first.Time })
                 : records.Index.KeyOf(first.Time, key);
+
+            // The other store may have evicted outcomes that no backup has.
+            _instance.Changes.EvictedUntil = Math.Max(_instance.Changes.EvictedUntil, first.Time);
+            Commit(Position);
         }
 
         while (records.Oldest() is { } oldest && records.Index.KeyOf(oldest).AsSpan().SequenceCompareTo(end) < 0)

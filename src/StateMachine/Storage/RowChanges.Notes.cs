@@ -14,6 +14,7 @@ internal sealed partial class RowChanges
 
     // Caches of notes. Each is null, or default, until its note is first read or set.
     private long? _idOffset;
+    private long? _evictedUntil;
     private long? _leftOverDrop;
     private bool? _offsetsKeys;
     private byte[]? _earlierOffsets;
@@ -63,50 +64,22 @@ internal sealed partial class RowChanges
         }
     }
 
-    /// <summary>
-    /// The offset that is added to a revision to form a fence or a lease id. It is 0 until a restore or a recovery,
-    /// after which revision numbers are used again, but those ids must not be.
-    /// </summary>
     public long IdOffset
     {
-        get
-        {
-            if (_idOffset is null)
-            {
-                using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.IdOffset]);
-                _idOffset = note.Found ? Notes.ReadNumber(note.Bytes) : 0;
-            }
+        get => _idOffset ??= ReadNumber(Notes.IdOffset);
+        set => _idOffset = WriteNumber(Notes.IdOffset, value);
+    }
 
-            return _idOffset.Value;
-        }
-        set
-        {
-            Span<byte> note = stackalloc byte[sizeof(long)];
-            BinaryPrimitives.WriteInt64LittleEndian(note, value);
-            WriteNote(Notes.IdOffset, note);
-            _idOffset = value;
-        }
+    public long EvictedUntil
+    {
+        get => _evictedUntil ??= ReadNumber(Notes.Evicted);
+        set => _evictedUntil = WriteNumber(Notes.Evicted, value);
     }
 
     public long LeftOverDrop
     {
-        get
-        {
-            if (_leftOverDrop is null)
-            {
-                using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. LeftOverLeases.Note]);
-                _leftOverDrop = note.Found ? Notes.ReadNumber(note.Bytes) : 0;
-            }
-
-            return _leftOverDrop.Value;
-        }
-        set
-        {
-            Span<byte> note = stackalloc byte[sizeof(long)];
-            BinaryPrimitives.WriteInt64LittleEndian(note, value);
-            WriteNote(LeftOverLeases.Note, value == 0 ? [] : note);
-            _leftOverDrop = value;
-        }
+        get => _leftOverDrop ??= ReadNumber(LeftOverLeases.Note);
+        set => _leftOverDrop = WriteNumber(LeftOverLeases.Note, value);
     }
 
     public LeaseClock LeaseClock
@@ -168,5 +141,19 @@ internal sealed partial class RowChanges
         {
             batch.Put(Family.Meta, [.. MetaRecords.NotePrefix, .. name], value);
         }
+    }
+
+    private long ReadNumber(ReadOnlySpan<byte> name)
+    {
+        using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. name]);
+        return note.Found ? Notes.ReadNumber(note.Bytes) : 0;
+    }
+
+    private long WriteNumber(ReadOnlySpan<byte> name, long value)
+    {
+        Span<byte> note = stackalloc byte[sizeof(long)];
+        BinaryPrimitives.WriteInt64LittleEndian(note, value);
+        WriteNote(name, value == 0 ? [] : note);
+        return value;
     }
 }

@@ -18,6 +18,27 @@ internal sealed partial class RowReader
         return record.Found ? record.Bytes.ToArray() : [];
     }
 
+    public IEnumerable<(byte[] Name, byte[] Value)> ReadNotes(byte[] start, byte[] exclusiveEnd)
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        byte[] from = [.. MetaRecords.NotePrefix, .. start];
+        byte[] to = [.. MetaRecords.NotePrefix, .. exclusiveEnd];
+        var cursor = view.OpenCursor(Family.Meta, from, to);
+        (_iterators ??= []).Add(cursor);
+        try
+        {
+            for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
+            {
+                yield return (cursor.Key[MetaRecords.NotePrefix.Length..].ToArray(), cursor.Value.ToArray());
+            }
+        }
+        finally
+        {
+            _iterators.Remove(cursor);
+            cursor.Dispose();
+        }
+    }
+
     private RevisionGaps ReadGaps()
     {
         var gaps = RevisionGaps.Decode(ReadNote(Notes.Gaps));

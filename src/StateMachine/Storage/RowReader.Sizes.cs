@@ -31,6 +31,12 @@ internal sealed partial class RowReader
             return 0;
         }
 
+        // The index and the sizes include the rows that have expired.
+        if (HidesExpired)
+        {
+            return null;
+        }
+
         var isNewestRevision = revision == view.Position.Revision;
         if (isNewestRevision && IsWholeTable(range))
         {

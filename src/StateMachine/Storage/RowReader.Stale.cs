@@ -22,6 +22,12 @@ internal sealed partial class RowReader
 
     public void MarkStale(string table, KeyRange entries, long count, long revision, bool isPast)
     {
+        // The reader has not seen the entries of hidden rows, which are not stale.
+        if (HidesExpired)
+        {
+            return;
+        }
+
         var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), entries);
         var gap = new RowGap(from, to, revision, count * StepsPerStaleEntry);
         view.Database.Gaps.Add(gap, new GapKind(IsStale: true, isPast), view.Position.Revision);

@@ -36,9 +36,13 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     public Row? Get(string table, ReadOnlySpan<byte> key, long revision)
     {
         var row = TakePrefetched(table, key, revision) ?? Find(table, key, revision);
+        if (row is null || IsHidden(table, row, revision))
+        {
+            return null;
+        }
 
         // Single rows of system tables are not charged, because most requests look some up.
-        return row is null || SystemTables.IsSystem(table) ? row : Metered(row);
+        return SystemTables.IsSystem(table) ? row : Metered(row);
     }
 
     private Row? Find(string table, ReadOnlySpan<byte> key, long revision)
@@ -100,13 +104,15 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     public IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false)
     {
         Check(revision);
-        return IsEmpty(range) ? [] : Scan(() => Open(table, range, revision, descending), skips: null);
+        return IsEmpty(range)
+            ? []
+            : Visible(table, Scan(() => Open(table, range, revision, descending), skips: null), revision);
     }
 
     public IEnumerable<Row> List(string table, KeyRange range, long revision, bool descending, RowPredicate? skips)
     {
         Check(revision);
-        return IsEmpty(range) ? [] : Scan(OpenList, skips);
+        return IsEmpty(range) ? [] : Visible(table, Scan(OpenList, skips), revision);
 
         RowCursor OpenList()
         {
@@ -130,7 +136,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         var count = 0L;
         while (iterator.Next())
         {
-            count++;
+            count += IsCounted(table, iterator, revision) ? 1 : 0;
         }
 
         AddBytesRead(count * IRowMeter.BytesPerKey, count);
@@ -153,7 +159,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         var count = 0;
         while (count < max && iterator.Next())
         {
-            count++;
+            count += IsCounted(table, iterator, revision) ? 1 : 0;
         }
 
         if (count == max)
@@ -285,5 +291,10 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         public (long Revision, ClearedRanges Ranges) Logged { get; set; } = (0, ClearedRanges.None);
 
         public Prefetched? Batch { get; set; }
+
+        public long ExpiredBy { get; set; }
+
+        /// <summary>The table of each index, by the table of its entries.</summary>
+        public Dictionary<string, string>? IndexedTables { get; set; }
     }
 }

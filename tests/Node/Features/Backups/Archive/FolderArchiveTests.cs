@@ -487,7 +487,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         _node.Node.Consensus.Apply([checkpoint]);
         Assert.Equal(0, await CountAfterWholeRoundAsync());
 
-        _node.Node.Consensus.Apply([Notes.EncodeOffsetKeys(), checkpoint]);
+        _node.Node.Consensus.Apply([Notes.EncodeIdOffset(1), checkpoint]);
         Assert.Equal(1, await CountAfterWholeRoundAsync());
 
         async Task<int> CountAfterWholeRoundAsync()
