@@ -96,8 +96,8 @@ internal sealed partial class RevocationSync(LocalSite local, ILogger log)
         {
             throw new LinkException(
                 LinkReason.Here,
-                $"the remote site has denied more subjects of the issuer {fullIssuer}, and its list deny here can't have "
-                    + $"more than {IssuerRow.MaxDenied}: remove the subjects whose JWTs have expired"
+                $"the remote site has denied more subjects of the issuer {fullIssuer}, and its list deny here can't "
+                    + $"have more than {IssuerRow.MaxDenied}: remove the subjects whose JWTs have expired"
             );
         }
 
