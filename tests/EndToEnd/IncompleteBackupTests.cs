@@ -9,8 +9,7 @@ public sealed class IncompleteBackupTests : ClusterTests, IDisposable
 {
     private readonly TemporaryFolder _folder = new();
 
-    private protected override string[] Options =>
-        ["--backup-folder", _folder.Sub("backups"), "--backup-every", "2s", "--backup-partial"];
+    private protected override string[] Options => ["--backup-folder", _folder.Sub("backups"), "--backup-every", "2s"];
 
     public void Dispose() => _folder.Dispose();
 

@@ -44,7 +44,6 @@ internal static class ScheduledBackups
         new(options.BackupEvery, options.BackupKeep, options.BackupIncrements)
         {
             ArchiveEvery = options.ArchiveEvery,
-            SavesPartial = options.BackupPartial,
             // An archive belongs to the whole cluster, so a node also removes the old files of other nodes from it. In
             // a plain folder without continuous archiving, each node counts and removes only its own backups.
             IsArchive = options.BackupUrl is not null || options.ArchiveEvery is not null,

@@ -5,7 +5,7 @@ using static RaftCluster.Tests.Node.Features.Backups.Archive.ArchivingNode;
 
 namespace RaftCluster.Tests.Node.Features.Backups.Archive;
 
-/// <summary>Scheduled backups with <c>--backup-partial</c>, while a leaderless table is unavailable.</summary>
+/// <summary>Scheduled backups while a leaderless table is unavailable.</summary>
 public sealed class PartialBackupTests
 {
     [Theory, InlineData(false), InlineData(true)]
@@ -22,12 +22,10 @@ public sealed class PartialBackupTests
         var gather = node.Node.Backups.GatherLeaderlessRows!;
         var available = (await gather(false, token))!;
         var down = (await node.Node.SendAsync("PUT", "/v1/tables/down", """{"leaderless":{}}""")).Revision;
-        var schedule = new BackupSchedule(TimeSpan.FromMilliseconds(50), Keep: 1, Increments: 0)
-        {
-            SavesPartial = true,
-        };
+        var schedule = new BackupSchedule(TimeSpan.FromMilliseconds(50), Keep: 1, Increments: 0);
         node.Start(store, schedule);
         await node.UntilAsync(report => report.Newest is not null);
+        Assert.False(Directory.Exists(partial.Location));
 
         node.Node.Backups.GatherLeaderlessRows = (_, _) =>
             throw new MissingReplicasException("too few", [new(down, "down")], () => available);

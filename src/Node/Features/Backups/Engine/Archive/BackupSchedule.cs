@@ -20,9 +20,6 @@ internal sealed record BackupSchedule(TimeSpan Every, int Keep, int Increments)
     /// </summary>
     public bool IsArchive { get; init; }
 
-    /// <summary>Whether the node makes <see cref="PartialBackups"/>.</summary>
-    public bool SavesPartial { get; init; }
-
     /// <summary>The encryption; null to write in clear.</summary>
     public BackupEncryption? Encryption { get; init; }
 

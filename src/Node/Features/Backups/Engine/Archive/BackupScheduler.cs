@@ -52,7 +52,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private readonly BackupSource _source;
     private readonly NodeArchive _archive;
     private readonly SegmentArchiver _segments;
-    private readonly PartialBackups? _partial;
+    private readonly PartialBackups _partial;
     private readonly BackupSchedule _schedule;
     private readonly AuditLog? _audit;
     private readonly TimeProvider _time;
@@ -85,7 +85,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         var journal = new BackupJournal(dataFolder);
         var ownership = new FileOwnership(source, store, schedule, journal, consensus, log);
         _archive = new NodeArchive(source, store, schedule, journal, ownership, consensus, time, log);
-        _partial = schedule.SavesPartial ? new PartialBackups(source, store, schedule) : null;
+        _partial = new PartialBackups(source, store, schedule);
         _schedule = schedule;
         _audit = audit;
         _time = time;
@@ -245,7 +245,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             LogRemoved(_log, removed, _archive.Location);
         }
 
-        if (_partial is not null && failure is null)
+        if (failure is null)
         {
             await _partial.RemoveExpiredAsync(isExpired, token);
         }
@@ -365,7 +365,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             _source.UpdateReport(report => report with { Upload = backup });
             return await _archive.SaveAsync(backup, recipients, token);
         }
-        catch (MissingReplicasException missing) when (_partial is not null)
+        catch (MissingReplicasException missing)
         {
             // The backup still counts as failed, so that its alert stays on and it is retried.
             var address = await _partial.SaveIfDueAsync(recipients, caughtUpAt, token);

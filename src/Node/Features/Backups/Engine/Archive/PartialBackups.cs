@@ -2,7 +2,7 @@ using RaftCluster.Node.Features.Backups.Age;
 
 namespace RaftCluster.Node.Features.Backups.Archive;
 
-/// <summary>Saves the available tables while a complete backup is impossible (<c>--backup-partial</c>).</summary>
+/// <summary>Saves the available tables while a complete backup is impossible.</summary>
 /// <remarks>
 /// These files have a subdirectory of their own. Among the others, a node of any release would count them by their
 /// names and expire complete backups, and a restore would choose them unasked.
@@ -19,6 +19,7 @@ internal sealed class PartialBackups(BackupSource source, IBackupStore parent, B
         CancellationToken token
     )
     {
+        await PrepareAsync(token);
         var earlier = await ListOwnAsync(token);
         if (earlier.FindLast(file => (caughtUpAt - file.CreatedAt).Duration() < schedule.Every) is { } recent)
         {
@@ -35,8 +36,18 @@ internal sealed class PartialBackups(BackupSource source, IBackupStore parent, B
     }
 
     /// <summary>Removes those that are older than all complete backups that are retained.</summary>
-    public async Task RemoveExpiredAsync(Func<ArchivedFile, bool> isExpired, CancellationToken token) =>
-        await RemoveAsync((await ListOwnAsync(token)).Where(isExpired), token);
+    public async Task RemoveExpiredAsync(Func<ArchivedFile, bool> isExpired, CancellationToken token)
+    {
+        // Most nodes never make one, and should get no empty directory.
+        if (_store is not FolderStore || Directory.Exists(_store.Location))
+        {
+            await PrepareAsync(token);
+            await RemoveAsync((await ListOwnAsync(token)).Where(isExpired), token);
+        }
+    }
+
+    private Task PrepareAsync(CancellationToken token) =>
+        _store.PrepareAsync(source.Owner, isAbandoned: file => file.Prefix == source.Owner.Prefix, token);
 
     private Task RemoveAsync(IEnumerable<ArchivedFile> files, CancellationToken token) =>
         Task.WhenAll(files.Select(file => _store.DeleteAsync(file, token)));
@@ -44,7 +55,6 @@ internal sealed class PartialBackups(BackupSource source, IBackupStore parent, B
     private async Task<List<ArchivedFile>> ListOwnAsync(CancellationToken token)
     {
         var owner = source.Owner;
-        await _store.PrepareAsync(owner, isAbandoned: file => file.Prefix == owner.Prefix, token);
         var files = await _store.ListAsync(owner.History, start: null, token).ToListAsync(token);
 
         // A listing has no ids only in a store that is reserved for this history.
