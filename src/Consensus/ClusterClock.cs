@@ -61,6 +61,9 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     // A jump that is not followed yet: the offset that it leads to, and when it was first seen.
     private (long Offset, long Since)? _pendingJump;
 
+    // The monotonic time of the start, or of the last jump that was followed because it had lasted.
+    private long _steadySince = MonotonicTicks(local);
+
     // The value of Slept when it last explained a jump, so that one suspension explains only one jump.
     private long _explainedSleepTicks;
 
@@ -112,6 +115,24 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     internal DateTimeOffset? Confirmed => Volatile.Read(ref _isConfirmed) ? GetUtcNow() : null;
 
     internal TimeProvider Local => local;
+
+    /// <summary>
+    /// Whether cluster time has run for <see cref="JumpHoldTime"/> without a jump, and no clock asks for one. Until
+    /// then it may be as wrong as the clocks were at the start.
+    /// </summary>
+    internal bool IsSettled
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _pendingJump is null && MonotonicTicks(local) - _steadySince >= JumpHoldTime.Ticks;
+            }
+        }
+    }
+
+    /// <summary>How often cluster time has followed a forward jump that no suspension explains.</summary>
+    internal int Jumps { get; private set; }
 
     public override long GetTimestamp() => local.GetTimestamp();
 
@@ -302,7 +323,14 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
             _pendingJump = jump = (target, now);
         }
 
-        return now - jump.Since < JumpHoldTime.Ticks ? _offset : target;
+        if (now - jump.Since < JumpHoldTime.Ticks)
+        {
+            return _offset;
+        }
+
+        _steadySince = now;
+        Jumps += target > _offset ? 1 : 0;
+        return target;
     }
 
     /// <summary>

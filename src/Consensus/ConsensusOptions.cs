@@ -110,8 +110,11 @@ public sealed record ConsensusOptions
     /// <summary>Who decides that this node stands for election.</summary>
     public FailoverMode Failover { get; init; }
 
-    /// <summary>Whether a leader raises fences, lease ids and generated keys to the time before it writes.</summary>
-    public bool UniqueIds { get; init; }
+    /// <summary>
+    /// Encodes what each leader appends before its first write, from the state version and the entry's time; null for
+    /// nothing. All entries of earlier terms are applied by then.
+    /// </summary>
+    public Func<int, long, byte[]>? FirstTransaction { get; init; }
 
     public TimeSpan MaximumClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 

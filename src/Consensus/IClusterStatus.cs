@@ -75,6 +75,9 @@ public interface IClusterStatus
     /// </summary>
     TimeProvider Clock => TimeProvider.System;
 
+    /// <summary>The time that a log entry would get now, in microseconds since 1970.</summary>
+    long UnixNow => UnixTime.ToMicroseconds(Clock.GetUtcNow());
+
     /// <summary>
     /// How far another node's <see cref="Clock"/> was certainly ahead at its last report; null if it reported none.
     /// </summary>

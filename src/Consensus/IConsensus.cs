@@ -11,6 +11,9 @@ public interface IConsensus : IProposer, IReadIndex, IMembership, ILeadership, I
     /// <summary>Whether this node rejects proposals, because it is the only voter and its rows are corrupt.</summary>
     bool IsReadOnly => false;
 
+    /// <summary>Whether this node leads, and has not applied all entries of its predecessors yet.</summary>
+    bool HasBacklog => false;
+
     /// <summary>Whether this node is read-only, and so may have rows and locks that should have expired.</summary>
     bool IsExpiryBlocked => false;
 

@@ -33,7 +33,10 @@ internal static class ForwardedProposals
         var proposals = new Task<Proposal[]>[batches.Length];
         for (var at = 0; at < batches.Length; at++)
         {
-            if (batches[at].AuthorizedAt < accessIndex)
+            if (
+                batches[at].AuthorizedAt < accessIndex
+                || (proposer.NeedsRequest is { } needs && batches[at].Transactions.Any(needs))
+            )
             {
                 proposals[at] = Task.FromResult<Proposal[]>([]);
                 continue;

@@ -16,6 +16,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 {
     private readonly ConsensusOptions _options;
     private readonly ConsensusParts _parts;
+    private readonly RowStore _rows;
     private readonly AccessPoll _accessPoll;
 
     private ConsensusNode(
@@ -27,6 +28,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     )
     {
         _options = options;
+        _rows = storage.Rows;
         _parts = new ConsensusParts(options, storage, stop, loggers, time);
         _accessPoll = new AccessPoll(
             ((ICoreStorage)storage).Log,
@@ -99,6 +101,8 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     public long LedTerm => Core.KnownLeader.LedTerm;
 
+    public bool HasBacklog => _rows.Applied.Term < LedTerm;
+
     public CancellationToken Withdrawn => Core.DiskWatch.Withdrawn;
 
     public bool IsSlow => Core.DiskWatch.IsSlow;
@@ -119,6 +123,10 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
 
     /// <summary>Has the disk tested whenever a write outside consensus waits for it.</summary>
     public void WatchOtherWrites(Func<bool> isPending) => Core.DiskWatch.IsOtherWritePending = isPending;
+
+    /// <summary>Makes followers forward the whole request, instead of a transaction for which this is true.</summary>
+    public void DeclineForwarded(Func<ReadOnlyMemory<byte>, bool> needsRequest) =>
+        Core.Proposer.NeedsRequest = needsRequest;
 
     /// <summary>Has scrubbing check another store too, once it exists.</summary>
     internal void ScrubAlso(Func<Log.ILoggedStore?> store) => _parts.Scrubber.OtherStore = store;

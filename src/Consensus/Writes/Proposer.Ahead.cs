@@ -11,8 +11,8 @@ internal sealed partial class Proposer
     // How many such transactions are in flight. A leadership transfer waits for them too.
     private int _ahead;
 
-    // The last term in which this node has raised the ids. Only the proposing thread uses it.
-    private long _idsRaisedIn;
+    // The last term in which this node has appended the first transaction. Only the proposing thread uses it.
+    private long _openedTerm;
 
     /// <inheritdoc cref="IProposer.TryCommitAheadAsync"/>
     public async ValueTask<bool> TryCommitAheadAsync(
@@ -74,18 +74,30 @@ internal sealed partial class Proposer
         }
     }
 
-    // A node can't tell whether all disks were rolled back, but a new term follows that in any case.
-    private bool MustRaiseIds(long term) => options.UniqueIds && term != _idsRaisedIn;
+    /// <summary>Whether the queue waits for the entries of earlier terms, on which the first transaction depends.</summary>
+    private bool WaitsToOpen(long term) => options.FirstTransaction is not null && _appliedTerm < term;
 
     /// <summary>
-    /// Appends the entry that raises the ids. That completes at once, and no later entry can be committed without it.
-    /// It shares no entry with writes, so <c>recover --skip-entry</c> can skip those without changing later ids.
+    /// Appends <see cref="ConsensusOptions.FirstTransaction"/> if the term lacks it. That completes at once, and no later
+    /// entry can be committed without it. It shares no entry with writes, so <c>recover --skip-entry</c> can skip those
+    /// without changing later ids.
     /// </summary>
-    private async ValueTask RaiseIdsAsync(long term, long now)
+    private async ValueTask OpenTermAsync(long term, long now)
     {
-        var id = RequestId.From(Guid.NewGuid());
-        var raise = EntryCodec.ComposeEntryForVersion(versions.Current, id, now, [Notes.EncodeRaiseIds()]);
-        _ = await replicator.SendAsync(new ProposedEntry(term, raise));
-        _idsRaisedIn = term;
+        if (options.FirstTransaction is not { } encode || term == _openedTerm)
+        {
+            return;
+        }
+
+        // The batch was let out of the queue in an earlier term.
+        if (WaitsToOpen(term))
+        {
+            throw new NotLeaderException();
+        }
+
+        var (id, version) = (RequestId.From(Guid.NewGuid()), versions.Current);
+        var entry = EntryCodec.ComposeEntryForVersion(version, id, now, [encode(version, now)]);
+        _ = await replicator.SendAsync(new ProposedEntry(term, entry));
+        _openedTerm = term;
     }
 }

@@ -32,7 +32,10 @@ internal sealed partial class Proposer
                 return null;
             }
 
-            _isProposing = _waiting.Count > 0 && (_inFlight < options.MaximumBatchesInFlight || MayOverlap());
+            _isProposing =
+                _waiting.Count > 0
+                && !WaitsToOpen(leaderTerm())
+                && (_inFlight < options.MaximumBatchesInFlight || MayOverlap());
             if (!_isProposing)
             {
                 return null;

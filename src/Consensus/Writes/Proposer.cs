@@ -67,6 +67,9 @@ internal sealed partial class Proposer(
     /// <summary>Keeps entries within the free disk space; null when that is not monitored.</summary>
     public DiskAdmission? Admission { get; set; }
 
+    /// <summary>Whether the leader must decide on a forwarded transaction's request; null for never.</summary>
+    public Func<ReadOnlyMemory<byte>, bool>? NeedsRequest { get; set; }
+
     /// <summary>Whether it rejects all proposals.</summary>
     public bool IsPaused => _paused;
 
@@ -319,6 +322,8 @@ internal sealed partial class Proposer(
             _abandoned.ForgetKeys();
         }
 
+        ProposeWaiting();
+
 #if CHAOS
         if (Mutant.Is(Mutant.StaleContext))
         {
@@ -375,11 +380,7 @@ internal sealed partial class Proposer(
         _batches[batch.Id] = batch;
         try
         {
-            if (MustRaiseIds(batch.Term))
-            {
-                await RaiseIdsAsync(batch.Term, now);
-            }
-
+            await OpenTermAsync(batch.Term, now);
             var replication = replicator.ReplicateAsync(entry);
 
             // The entry has an index as soon as it is in this node's log.

@@ -31,7 +31,7 @@ internal static class Proposals
         bool deferred = false
     )
     {
-        var hasCaughtUp = false;
+        var (hasCaughtUp, hasEndedOverdue) = (false, false);
 
         // Each round has three steps: prepare, check, propose. It is repeated if the rows were stale, if the cluster
         // needs an older entry format, or if a table's definition changed before the entry was applied. Only the first
@@ -76,6 +76,18 @@ internal static class Proposals
                 // A retry still gets the outcome that is stored under its key.
                 var earlier = key is null ? null : await CatchUpAsync(request, key, deadline);
                 return earlier ?? new Decision(Proposal: null, admission.Rejection);
+            }
+
+            // The write must not see rows that have expired. A batch does not defer an item that would.
+            if (!deferred && !hasEndedOverdue && request.Node.Leases.Overdue.MayAffect(examined.Plan.Transaction))
+            {
+                if (!await request.Node.Leases.EndOverdueAsync(examined.Plan.Transaction, deadline.Token))
+                {
+                    return new Decision(new Proposal.NotLeader(), Rejection: null);
+                }
+
+                hasEndedOverdue = true;
+                continue;
             }
 
             // 3. Charge the caller's rate limits, and propose.

@@ -149,6 +149,9 @@ internal abstract partial class RequestContext : IRowMeter
         return rows;
     }
 
+    /// <summary>Like <see cref="ReadRows"/>, for a response: it leaves out the rows that have expired.</summary>
+    public IRowReader ReadLiveRows() => Node.Leases.Overdue.HideIn(ReadRows());
+
     /// <summary>
     /// Charges the caller's rate limits for bytes of rows that were read, and for those that are stored again although
     /// the request did not send them. Each protocol that has accounts overrides this.

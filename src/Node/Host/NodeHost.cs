@@ -18,6 +18,7 @@ using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Connections;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Space;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Host;
@@ -133,6 +134,8 @@ internal sealed partial class NodeHost(
                         _exposure = ProtectionChecks.ExposureFault(member, required);
                         stop.Request();
                     },
+                    // A node can't tell whether all disks were rolled back, but a new term follows that in any case.
+                    FirstTransaction = (version, now) => Notes.EncodeRaiseIds(storage.Rows, version, now),
                     ScrubInterval = options.ScrubInterval,
                     IdentifyAtJoin = () => ClusterCheck.Identify(options, storage.Newest.Configuration),
                 },
@@ -173,6 +176,7 @@ internal sealed partial class NodeHost(
         {
             await using var leases = new LeaseService(consensus, store, time) { Epoch = folder.Identity.Epoch };
             store.LeaseListener = leases;
+            consensus.DeclineForwarded(leases.Overdue.MayAffect);
 
             // When the cluster's time jumps forward, the timers for rows with a fixed deadline must be set again.
             consensus.Clock.Advanced += (_, _) => leases.RecountDeadlines();
@@ -461,7 +465,6 @@ internal sealed partial class NodeHost(
             Failover = options.Failover,
             ForgetReplicasAfter = options.ForgetReplicas,
             ReplaceDeadVotersAfter = options.ReplaceDeadVoters,
-            UniqueIds = options.UniqueIds,
             MaximumClockSkew = options.MaxClockSkew,
             SnapshotBytes = options.SnapshotLog,
             SnapshotInterval = options.SnapshotInterval,

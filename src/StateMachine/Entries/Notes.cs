@@ -107,15 +107,18 @@ public static class Notes
     /// Encodes a leader's first transaction, which continues fences and lease ids at the time in microseconds. No
     /// cluster creates revisions that fast, so they are above the ids of any history that was lost.
     /// </summary>
-    /// <param name="rows">The rows to which it will be applied.</param>
+    /// <param name="store">The rows to which it will be applied.</param>
     /// <param name="stateVersion">The format of its entry.</param>
     /// <param name="now">The time of its entry.</param>
-    public static byte[] EncodeRaiseIds(IRowReader rows, int stateVersion, long now) =>
+    public static byte[] EncodeRaiseIds(IStateMachine store, int stateVersion, long now)
+    {
+        using var rows = store.Read();
+
         // An older format would give generated keys the offset too, for good, so there the leader computes the offset.
-        new EntryRules((byte)stateVersion).RaisesOnlyIds
-        || rows.ReadNote(OffsetKeys).Length > 0
+        return new EntryRules((byte)stateVersion).RaisesOnlyIds || rows.ReadNote(OffsetKeys).Length > 0
             ? EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get(Table, RaiseIdsKey.ToArray())))
             : EncodeIdOffset(Math.Max(IdOffsetOf(rows), now - rows.Position.Revision - 1));
+    }
 
     public static byte[] Encode(LeaseCheckpoint checkpoint) =>
         EntryCodec.EncodeTransaction(

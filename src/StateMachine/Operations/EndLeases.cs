@@ -17,8 +17,8 @@ public abstract partial record Operation
     public sealed record EndLeases(ImmutableArray<long> Ids, long Term) : Operation(SystemTables.Leases)
     {
         /// <summary>
-        /// The creation revision of each expired lease, so that a newer lease with the same id is not ended. A
-        /// generated id usually is that revision. If all are, this is empty, and an older entry format suffices.
+        /// The creation revision of each expired lease, so that a newer lease with the same id is not ended. In
+        /// older entries it is empty if each id is that revision.
         /// </summary>
         public ImmutableArray<long> Created { get; init; } = [];
 

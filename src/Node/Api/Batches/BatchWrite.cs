@@ -123,11 +123,12 @@ internal static class BatchWrite
             // Three kinds of items wait until all earlier ones are applied:
             // - one with which their entry would parse too much, so that other writes can run in between;
             // - a patch whose row has too many unapplied bytes (Add returns true);
-            // - a large removal, which needs a log entry of its own. The later items then wait for it too.
-            var isLarge = IsLargeRemoval(request, items[at]);
+            // - a large removal, which needs a log entry of its own, or an item that must wait for expired rows to be
+            //   deleted. The later items then wait for it too.
+            var isAlone = IsLargeRemoval(request, items[at]) || MeetsOverdueRows(request, items[at]);
             var parsed = items[at].Parsed?.Bytes ?? 0;
             parsedByEntry += parsed;
-            if (growth.Add(items[at]) || isLarge || parsedByEntry > ParsedRows.MaxBytes)
+            if (growth.Add(items[at]) || isAlone || parsedByEntry > ParsedRows.MaxBytes)
             {
                 parsedByEntry = parsed;
                 request.Node.Consensus.ProposeDeferred();
@@ -135,8 +136,8 @@ internal static class BatchWrite
             }
 
             var key = KeyOf(request, items[at]);
-            decisions[at] = Proposals.DecideAsync(request, items[at], key, deadline, deferred: !isLarge).AsTask();
-            if (isLarge)
+            decisions[at] = Proposals.DecideAsync(request, items[at], key, deadline, deferred: !isAlone).AsTask();
+            if (isAlone)
             {
                 await decisions[at];
             }
@@ -324,6 +325,11 @@ internal static class BatchWrite
         item.RemovesMany
         && item.Prepare(request) is { Rejection: null } plan
         && request.Node.WriteMemoryLimits.IsLarge(request.Node.Store, plan.Transaction);
+
+    private static bool MeetsOverdueRows(RequestContext request, BatchItem item) =>
+        request.Node.Leases.Overdue is { MayAffectAny: true } overdue
+        && Proposals.Prepare(request, item) is { Rejection: null } plan
+        && overdue.MayAffect(plan.Transaction);
 
     private static ValueTask RespondAsync(RequestContext request, BatchItem[] items, Decision[] decisions)
     {

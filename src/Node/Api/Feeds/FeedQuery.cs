@@ -122,7 +122,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         var node = request.Node;
         var envelope = IsDebezium ? new DebeziumJson(node.Options.Cluster, HasKeyColumn) : null;
         return From == 0
-            ? Feed.FromRows(node.Feeds, request.BudgetOwner, Filter, envelope, ResumeAt)
+            ? Feed.FromRows(node.Feeds, node.Leases.Overdue, request.BudgetOwner, Filter, envelope, ResumeAt)
             : Feed.From(node.Feeds, request.BudgetOwner, Filter, FirstRevision(node.Store, revision), envelope);
     }
 
@@ -140,8 +140,8 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
 
     /// <summary>
     /// Converts a fence (the number of a lock's grant) to a revision, because clients follow the table of locks from
-    /// the fence that they were given. Normally the two are equal. After a restore or a region failover, fences get an
-    /// offset, which this removes. If this node no longer knows the offset, or not yet, the feed starts earlier.
+    /// the fence that they were given. A fence is its revision plus the offset of the leader that granted it. If this
+    /// node no longer knows that offset, or not yet, the feed starts earlier.
     /// </summary>
     private static long RevisionOfFence(IStateMachine store, long fence, long next)
     {

@@ -255,7 +255,7 @@ internal sealed class RangeScan(RangeQuery query)
     /// <summary>Takes the view for the next slice; null when the revision was compacted meanwhile.</summary>
     public static IRowReader? NextView(RequestContext request, long revision)
     {
-        var view = request.ReadRows();
+        var view = request.ReadLiveRows();
         if (revision >= view.OldestRevision)
         {
             return view;

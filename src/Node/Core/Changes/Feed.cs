@@ -1,3 +1,5 @@
+using RaftCluster.Node.Core.Leases;
+
 namespace RaftCluster.Node.Core.Changes;
 
 internal enum FeedPhase
@@ -24,6 +26,9 @@ internal sealed class Feed : IDisposable
     private readonly ChangeCursor _cursor;
     private readonly IFeedEvents _events;
 
+    // Null without initial rows.
+    private readonly OverdueRows? _overdue;
+
     // The initial rows; null if none were requested, or once all are sent.
     private SnapshotRows? _rows;
 
@@ -35,7 +40,7 @@ internal sealed class Feed : IDisposable
         string? owner,
         ChangeFilter filter,
         long next,
-        bool withRows,
+        OverdueRows? overdue,
         DebeziumJson? envelope,
         SnapshotPosition? resumeAt = null
     )
@@ -45,7 +50,8 @@ internal sealed class Feed : IDisposable
         var shaper = new RowShaper(hub.Tables);
         var enveloped = envelope is null ? null : new DebeziumEvents(filter, envelope, shaper);
         _hub = hub;
-        _rows = withRows ? new SnapshotRows(filter, shaper, enveloped) { ResumeAt = resumeAt } : null;
+        _overdue = overdue;
+        _rows = overdue is not null ? new SnapshotRows(filter, shaper, enveloped) { ResumeAt = resumeAt } : null;
         _events = enveloped ?? (IFeedEvents)new FeedEvents(filter, shaper);
         _cursor = new ChangeCursor(hub, filter, next, takesEvents: _events is IEventReceiver)
         {
@@ -112,16 +118,17 @@ internal sealed class Feed : IDisposable
         ChangeFilter filter,
         long revision,
         DebeziumJson? envelope = null
-    ) => new(hub, owner, filter, revision, withRows: false, envelope);
+    ) => new(hub, owner, filter, revision, overdue: null, envelope);
 
     /// <summary>Begins with every row as it is now, or with the rest of the rows of an interrupted feed.</summary>
     public static Feed FromRows(
         ChangeHub hub,
+        OverdueRows overdue,
         string? owner,
         ChangeFilter filter,
         DebeziumJson? envelope = null,
         SnapshotPosition? resumeAt = null
-    ) => new(hub, owner, filter, next: 0, withRows: true, envelope, resumeAt);
+    ) => new(hub, owner, filter, next: 0, overdue, envelope, resumeAt);
 
     /// <summary>
     /// Writes a slice of the initial rows or of the events, and returns what the caller must do next.
@@ -159,7 +166,7 @@ internal sealed class Feed : IDisposable
         // limits how many readers scan the store at once.
         await Task.Yield();
         using var permit = await _hub.AcquirePermitAsync(_cursor.Owner, cancellation);
-        using var view = _hub.Store.Read();
+        using var view = _overdue!.HideIn(_hub.Store.Read());
         // All slices read the rows at one revision. Begin returns false if that was compacted meanwhile.
         if (!rows.Begin(view))
         {

@@ -23,6 +23,16 @@ internal sealed partial class LeaseExpiries
 
     public bool MayBeSaved(long id) => _leases.TryGetValue(id, out var lease) && lease.MayBeSaved;
 
+    /// <summary>Makes the next renewal of a lease go through the log.</summary>
+    public void AssumeSaved(long id) => _leases.GetValueOrDefault(id)?.MayBeSaved = true;
+
+    /// <summary>Withdraws a lease's deadline from the log as a renewal does, but gives it no more time.</summary>
+    public void WithdrawDeadline(long id)
+    {
+        AssumeSaved(id);
+        MarkKeptAlive(id, _leases[id]);
+    }
+
     /// <summary>Takes a lease over from an earlier leader, unless it was kept alive since.</summary>
     /// <param name="deadline">Its saved deadline; null for none.</param>
     /// <param name="grace">

@@ -15,11 +15,7 @@ internal readonly record struct DueLease(long Id, long Created)
     public static Operation.EndLeases End(List<DueLease> leases, long raftTerm) =>
         new([.. leases.Select(static lease => lease.Id)], raftTerm)
         {
-            // A generated id equals the revision that created the lease. If that holds for all of them, the revisions
-            // are left out, which halves the entry.
-            Created = leases.TrueForAll(static lease => lease.Id == lease.Created)
-                ? []
-                : [.. leases.Select(static lease => lease.Created)],
+            Created = [.. leases.Select(static lease => lease.Created)],
         };
 }
 
@@ -150,22 +146,33 @@ internal sealed partial class LeaseExpiries
     }
 
     /// <summary>
-    /// Moves a lease's expiry earlier, unless it was kept alive since it was added. A new leader shortens the leases
-    /// of shared rows to their replicated deadlines.
+    /// Like <see cref="MoveUp"/>, and has the new time saved. A new leader shortens the leases of shared rows to their
+    /// replicated deadlines.
     /// </summary>
     public void Shorten(long id, long created, TimeSpan expiresAt)
     {
-        if (
-            _leases.TryGetValue(id, out var lease)
-            && lease.Created == created
-            && !lease.WasKeptAlive
-            && expiresAt < lease.ExpiresAt
-        )
+        if (_leases.GetValueOrDefault(id)?.ExpiresAt > expiresAt && MoveUp(id, created, expiresAt))
+        {
+            _unsaved.Add(id);
+        }
+    }
+
+    /// <summary>Makes a lease expire by a time at the latest.</summary>
+    /// <returns>False if it is gone, or was kept alive since it was added.</returns>
+    public bool MoveUp(long id, long created, TimeSpan expiresAt)
+    {
+        if (!_leases.TryGetValue(id, out var lease) || lease.Created != created || lease.WasKeptAlive)
+        {
+            return false;
+        }
+
+        if (expiresAt < lease.ExpiresAt)
         {
             lease.ExpiresAt = expiresAt;
             _due.Enqueue(id, expiresAt);
-            _unsaved.Add(id);
         }
+
+        return true;
     }
 
     /// <summary>

@@ -21,7 +21,7 @@ public sealed partial class LeaseService
     /// <summary>The least time that a new leader gives the holder of a lease or a lock.</summary>
     internal static readonly TimeSpan HolderGrace = TimeSpan.FromSeconds(5);
 
-    /// <summary>The same for a row with its own TTL, which often has no holder and must not outlive its time.</summary>
+    /// <summary>The same for a row whose own TTL was renewed, and which must not outlive its time.</summary>
     internal static readonly TimeSpan RowGrace = TimeSpan.FromSeconds(2);
 
     // It outlasts a tenure, whose last checkpoint may still be in flight when the service restarts in the same term.

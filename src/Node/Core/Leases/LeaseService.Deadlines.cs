@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Core.Leases;
 public sealed partial class LeaseService
 {
     /// <summary>
-    /// The minimum time that a new leader gives the lease of a shared row, even if its deadline has passed, so that a
-    /// keep-alive can still arrive.
+    /// The minimum time that a new leader gives the renewed lease of a shared row, even if its deadline has passed, so
+    /// that a keep-alive can still arrive.
     /// </summary>
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(30);
 
@@ -34,7 +34,7 @@ public sealed partial class LeaseService
         }
     }
 
-    /// <summary>Recomputes the expiry times of shared rows, after the cluster's time has moved forward.</summary>
+    /// <summary>Recomputes the expiry times of rows, after the cluster's time has moved forward.</summary>
     internal void RecountDeadlines() => Volatile.Read(ref _tenure)?.Recounts.Writer.TryWrite(true);
 
     /// <summary>
@@ -66,12 +66,16 @@ public sealed partial class LeaseService
     /// <summary>
     /// Applies the deadlines again whenever <see cref="RecountDeadlines"/> signals, until the tenure ends.
     /// </summary>
-    private async Task RecountOnRequestAsync(Tenure tenure)
+    private async Task RecountOnRequestAsync(Tenure tenure, bool waitsForClock)
     {
         while (true)
         {
+            using var timer = waitsForClock
+                ? _time.CreateTimer(_ => RecountDeadlines(), null, _clockCheckInterval, Timeout.InfiniteTimeSpan)
+                : null;
             _ = await tenure.Recounts.Reader.ReadAsync(tenure.Cancellation);
             ApplyDeadlines(tenure, isNewLeader: false);
+            waitsForClock = ApplyRowDeadlines(tenure);
         }
     }
 

@@ -69,7 +69,12 @@ public sealed partial class LeaseService
         {
             foreach (var id in ids)
             {
-                if (view.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), view.Position.Revision) is { } row)
+                if (Overdue.Has(view, id))
+                {
+                    // Only the backlog can show that it was renewed in time.
+                    index = readIndex;
+                }
+                else if (view.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), view.Position.Revision) is { } row)
                 {
                     var ttl = TimeSpan.FromMilliseconds(LeaseRecord.Read(row.Value.Span).TtlMs);
                     lock (_gate)

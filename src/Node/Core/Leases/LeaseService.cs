@@ -45,7 +45,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
     /// <summary>Creates the service, which does nothing before <see cref="Start"/>.</summary>
     /// <param name="store">The rows; the caller sets this service as their listener.</param>
-    /// <param name="time">The clock. Leases use its monotonic timestamps; only shared rows use the time of day.</param>
+    /// <param name="time">The clock. Leases use its monotonic timestamps; only rows use the time of day.</param>
     /// <param name="fail">
     /// Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.
     /// </param>
@@ -59,6 +59,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         _consensus = consensus;
         _store = store;
         _barrier = new RenewalBarrier(consensus, store);
+        Overdue = new OverdueRows(consensus, store);
         _time = time;
         _fail = fail ?? consensus.Fail;
         _createdAt = time.GetTimestamp();
@@ -109,7 +110,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
             return Array.ConvertAll(ids, static LeaseResponse (_) => new LeaseResponse.NotLeader());
         }
 
-        var leftOver = LeftOversAmong(ids);
+        var (leftOver, late) = (LeftOversAmong(ids), PrepareFirstRenewals(tenure, ids));
         LeaseResponse?[] failures;
         lock (_gate)
         {
@@ -117,7 +118,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
                 ids,
                 id =>
                     IsRenewalBlocked(tenure, id) ? new LeaseResponse.Blocked()
-                    : leftOver.Contains(id) ? new LeaseResponse.Absent()
+                    : leftOver.Contains(id) || late.Contains(id) ? new LeaseResponse.Absent()
                     : tenure.Expiries.KeepAlive(id, from) ? null
                     : Missing(tenure, id)
             );
@@ -150,30 +151,6 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         {
             return Leads(tenure) ? absent ?? Describe(tenure, id) : new LeaseResponse.NotLeader();
         }
-    }
-
-    /// <summary>
-    /// Keeps a lease alive, as long as this node leads, until the result is disposed. It has its full TTL from then on.
-    /// A request that waits for a lock uses this.
-    /// </summary>
-    /// <returns>Null when this node does not lead, or the lease is gone or being ended.</returns>
-    public async ValueTask<IDisposable?> HoldAsync(long id, CancellationToken cancellation)
-    {
-        if (await LoadedAsync(cancellation) is not { } tenure)
-        {
-            return null;
-        }
-
-        lock (_gate)
-        {
-            if (!tenure.Expiries.Hold(id))
-            {
-                return null;
-            }
-        }
-
-        await WithdrawAsync(tenure, [id], cancellation);
-        return new LeaseHold(this, tenure, id);
     }
 
     /// <summary>Whether this node leads and has loaded the leases. A new leader first waits until it has.</summary>
@@ -225,7 +202,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
     private async Task LeadAsync(long term, CancellationToken leadershipEnded)
     {
-        var tenure = new Tenure(term);
+        var tenure = new Tenure(term) { ClockJumps = (_consensus.Clock as ClusterClock)?.Jumps ?? 0 };
         SetTenure(tenure);
         using var ending = leadershipEnded.Register(() => SetTenure(null));
         try
@@ -280,11 +257,12 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     private async Task ExpireAsync(Tenure tenure)
     {
         ApplyDeadlines(tenure, isNewLeader: true);
+        var waitsForClock = ApplyRowDeadlines(tenure);
 
         // A restored site must first get its new id, because the expiry of a shared row may be stamped with it.
         await WaitForSiteId(tenure.Cancellation);
         tenure.IsExpiring = true;
-        Task[] loops = [EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure)];
+        Task[] loops = [EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure, waitsForClock)];
         await await Task.WhenAny([.. loops, EndLeftOversAsync(tenure)]);
     }
 
@@ -374,9 +352,10 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
             else if (renewed is not null && _store.Applied.Index < index)
             {
                 // If one of the leases has to wait, the time of the others must not run out meanwhile.
+                var timely = WithoutOverdue(renewed);
                 lock (_gate)
                 {
-                    Array.ForEach(renewed, id => tenure.Expiries.KeepAlive(id, Now));
+                    Array.ForEach(timely, id => tenure.Expiries.KeepAlive(id, Now));
                 }
 
                 index = _barrier.IndexFor(renewed, index);
@@ -465,33 +444,6 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         lock (_gate)
         {
             _tenure?.SignalDue();
-        }
-    }
-
-    private void ReleaseHold(Tenure tenure, long id)
-    {
-#if CHAOS
-        if (Mutant.Is(LeaseMutants.HoldOutlivesWait))
-        {
-            return;
-        }
-#endif
-        lock (_gate)
-        {
-            tenure.Expiries.ReleaseHold(id, Now);
-        }
-    }
-
-    private sealed class LeaseHold(LeaseService service, Tenure tenure, long id) : IDisposable
-    {
-        private bool _isReleased;
-
-        public void Dispose()
-        {
-            if (!Interlocked.Exchange(ref _isReleased, true))
-            {
-                service.ReleaseHold(tenure, id);
-            }
         }
     }
 }

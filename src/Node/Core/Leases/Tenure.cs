@@ -32,7 +32,7 @@ internal sealed class Tenure(long term)
     public Channel<DueLease> Postponed { get; } = Channel.CreateUnbounded<DueLease>();
 
     /// <summary>
-    /// Has an item when the deadlines of shared rows must be recomputed, because the cluster's time has moved forward.
+    /// Has an item when the deadlines of rows must be recomputed, because the cluster's time has moved forward.
     /// </summary>
     public Channel<bool> Recounts { get; } = Channel.CreateBounded<bool>(1);
 
@@ -41,6 +41,9 @@ internal sealed class Tenure(long term)
 
     /// <summary>How far the lease clock is ahead of the service's monotonic time.</summary>
     public TimeSpan ClockOffset { get; set; }
+
+    /// <summary>How many jumps of the cluster's time the deadlines of rows have been checked against.</summary>
+    public int ClockJumps { get; set; }
 
     /// <summary>When the last checkpoint was proposed; null before the first.</summary>
     public TimeSpan? CheckpointedAt { get; set; }

@@ -78,7 +78,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
     private async ValueTask ReadAgainWithMemoryAsync(Call call, int length, Problem overloaded) =>
         await (
             await call.WaitForResponseMemoryAsync(length, heldBytes: 0, call.MemoryWait)
-                ? WriteResponseAsync(call, call.ReadRows())
+                ? WriteResponseAsync(call, call.ReadLiveRows())
                 : call.RejectAsync(overloaded)
         );
 

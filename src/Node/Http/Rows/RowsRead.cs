@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Http;
 internal abstract class RowsRead : GatedRead
 {
     public sealed override ValueTask RespondAsync(RequestContext request, IRowReader view) =>
-        WriteResponseAsync((Call)request, view);
+        WriteResponseAsync((Call)request, request.Node.Leases.Overdue.HideIn(view));
 
     /// <summary>Writes the response, and disposes the view. The view is as fresh as the request requires.</summary>
     public abstract ValueTask WriteResponseAsync(Call call, IRowReader view);

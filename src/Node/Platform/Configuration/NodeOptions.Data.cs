@@ -36,16 +36,13 @@ public sealed partial record NodeOptions
     )]
     public bool ProtectColumns { get; init; }
 
-    [SwitchOption("unique-ids", "never repeat a fence, lease id or generated key after a start from a disk snapshot")]
-    public bool UniqueIds { get; init; }
-
     [TimeOption("max-clock-skew", "100ms", "24h", "how far the clocks of machines may differ")]
     public TimeSpan MaxClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 
     [SwitchOption(
         "accept-history-time",
         "start although the data's timestamps are ahead of this machine's clock, because a leader's clock was once "
-            + "wrong; without it the node waits"
+            + "wrong; without it the node waits. It covers one such incident"
     )]
     public bool AcceptHistoryTime { get; init; }
 

@@ -37,7 +37,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             return error;
         }
 
-        using var rows = call.ReadRows();
+        using var rows = call.ReadLiveRows();
         if (RangeResponses.CheckRevision(rows, request.Revision) is { } missing)
         {
             return missing;
@@ -83,7 +83,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             return EtcdStatus.Unsupported("raftcluster: RangeStream sorts only by key");
         }
 
-        using var rows = call.ReadRows();
+        using var rows = call.ReadLiveRows();
         await using var stallTimer = stream.AbortWhenStalled(call.Node.Time);
         return RangeResponses.CheckRevision(rows, request.Revision)
             ?? CheckReadCapacity(call)

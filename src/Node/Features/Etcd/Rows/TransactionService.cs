@@ -127,7 +127,7 @@ internal sealed class TransactionService(
             return syncError;
         }
 
-        using var rows = call.ReadRows();
+        using var rows = call.ReadLiveRows();
 
         // The pace gives a long read time slices.
         var pace = call.BeginRead();
@@ -158,7 +158,7 @@ internal sealed class TransactionService(
             return false;
         }
 
-        using var rows = call.ReadRows();
+        using var rows = call.ReadLiveRows();
         var isComplete = true;
         var pace = call.BeginRead();
         foreach (var (range, fill) in pendingReads)
@@ -246,7 +246,7 @@ internal sealed class TransactionService(
     /// </summary>
     private static async ValueTask<EtcdStatus?> FindErrorAsync(EtcdCall call, TxnRequest request)
     {
-        using var rows = call.ReadRows();
+        using var rows = call.ReadLiveRows();
         var pace = call.BeginRead();
         var error = (await TransactionPath.FindAsync(rows, request, pace, call.Aborted)).Check(rows);
         await pace.EndAsync();
@@ -260,7 +260,7 @@ internal sealed class TransactionService(
             return full;
         }
 
-        using var rows = call.ReadRows();
+        using var rows = call.ReadLiveRows();
         var pace = call.BeginRead();
         await pace.YieldAsync(call.Aborted);
         var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
