@@ -104,6 +104,28 @@ public sealed class SubscriptionAccessTests : IDisposable
         );
     }
 
+    [Theory]
+    [InlineData("https://a.example:8443/opensesame", 201)]
+    [InlineData("https://a.example:8443?key=opensesame", 201)]
+    [InlineData("https://a.example:8443#opensesame", 400)]
+    [InlineData("https://opensesame@a.example:8443", 400)]
+    public async Task Audit_log_has_only_the_server_of_a_webhook(string url, int status)
+    {
+        var audit = AuditLog.Of(_folder.Path, "n1");
+        await using var node = await TestNode.LeaderAsync(audit: audit);
+        node.Subscriptions.Pusher = new TestPusher();
+
+        await node.ExpectAsync(status, "PUT", One, $$"""{"push":{"url":"{{url}}"} }""");
+
+        var logged = LiveFile.Text(audit.Path);
+        Assert.Contains("https://a.example:8443/(hidden)", logged, StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            "opensesame",
+            string.Join('\n', [logged, .. node.Logged.Lines]),
+            StringComparison.Ordinal
+        );
+    }
+
     private static List<string> Dump(ReadOnlyMemory<byte> transaction)
     {
         var reader = EntryCodec.ReadTransactions(EntryCodec.ComposeEntry(RequestId.From(Guid.Empty), 1, transaction));

@@ -53,7 +53,11 @@ internal static class HiddenSecrets
                 // A webhook's settings are an object with both safe members and secrets.
                 Write(json, member.Value);
             }
-            else if (_safeMembers.Contains(member.Name) || (member.Name == "url" && IsPlainAddress(member.Value)))
+            else if (member.Name == "url")
+            {
+                json.WriteStringValue(ServerOf(member.Value));
+            }
+            else if (_safeMembers.Contains(member.Name))
             {
                 member.Value.WriteTo(json);
             }
@@ -66,9 +70,11 @@ internal static class HiddenSecrets
         json.WriteEndObject();
     }
 
-    /// <summary>Whether a value is an HTTP URL without a user name or password.</summary>
-    private static bool IsPlainAddress(JsonElement url) =>
+    /// <summary>A URL's scheme, host and port. For many receivers, its path or query is the credential.</summary>
+    private static string ServerOf(JsonElement url) =>
         url.ValueKind == JsonValueKind.String
         && UrlText.TryParse(url.GetString(), out var address)
-        && address is { Scheme: "http" or "https", UserInfo: "" };
+        && address is { Scheme: "http" or "https" }
+            ? $"{address.Scheme}://{address.Authority}/{Hidden}"
+            : Hidden;
 }
