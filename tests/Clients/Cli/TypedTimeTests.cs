@@ -23,7 +23,7 @@ public sealed class TypedTimeTests
 
         Assert.Contains(
             node.Requests,
-            request => Uri.UnescapeDataString(request.Target).Contains($"at={sent}", StringComparison.Ordinal)
+            request => Uri.UnescapeDataString(request.Line).Contains($"at={sent}", StringComparison.Ordinal)
         );
     }
 
