@@ -22,7 +22,6 @@ public sealed partial class ConfigurationPageTests
         ["archive-every"] = ["--backup-folder", "b"],
         ["backup-keep"] = ["--backup-folder", "b"],
         ["backup-increments"] = ["--backup-folder", "b"],
-        ["backup-partial"] = ["--backup-folder", "b"],
         ["otlp-protocol"] = ["--otlp-endpoint", "http://127.0.0.1:4317"],
         ["trace-sample"] = ["--otlp-endpoint", "http://127.0.0.1:4317"],
         ["election-timeout"] = ["--heartbeat-interval", "10ms"],

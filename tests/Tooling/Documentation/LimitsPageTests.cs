@@ -40,6 +40,7 @@ public sealed class LimitsPageTests
         ["writes in a batch"] = BatchWrite.MaximumItems,
         ["rows of a `range` in a transaction"] = Operation.Range.MaximumLimit,
         ["rows scanned by a write"] = TransactionWork.Maximum,
+        ["stored rows that a transaction parses"] = ParsedRows.MaxBytes,
         ["`limit` of a list"] = RangeParameters.MaxPageSize,
         ["`where` filters of a list"] = RangeParameters.MaxFilters,
         ["`Idempotency-Key`"] = CallerOptions.MaxIdempotencyKeyLength,

@@ -44,8 +44,7 @@ internal static class NodeHelp
         ("Who leads", "election-timeout heartbeat-interval failover priority max-clock-skew accept-history-time"),
         (
             "Requests",
-            "max- http-hosts allow-origin issuer-allow webhook-allow wait shutdown-delay "
-                + "idempotency- protect-columns unique-ids"
+            "max- http-hosts allow-origin issuer-allow webhook-allow wait shutdown-delay " + "idempotency- unique-ids"
         ),
         ("Log and snapshots", "snapshot- keep-log rebuild scrub-interval restart-after-damage"),
         ("Disk and history", "disk-reserve keep- sweep-rate"),

@@ -22,20 +22,6 @@ public sealed partial record NodeOptions
     [NumberOption("idempotency-keys", 1, 10_000_000, "how many of the newest such outcomes are retained")]
     public int IdempotencyKeys { get; init; } = 2_000_000;
 
-    [NumberOption(
-        "max-write-work",
-        0,
-        1_000_000,
-        "reject a write that takes longer to apply than changing this many short rows; 0 for no limit"
-    )]
-    public int MaxWriteWork { get; init; }
-
-    [SwitchOption(
-        "protect-columns",
-        "reject a definition that drops or narrows a column without If-Match, and an ensure that undoes a drop"
-    )]
-    public bool ProtectColumns { get; init; }
-
     [TimeOption("max-clock-skew", "100ms", "24h", "how far the clocks of machines may differ")]
     public TimeSpan MaxClockSkew { get; init; } = TimeSpan.FromSeconds(30);
 

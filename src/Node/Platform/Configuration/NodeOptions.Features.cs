@@ -174,13 +174,6 @@ public sealed partial record NodeOptions
     )]
     public int BackupIncrements { get; init; }
 
-    [SwitchOption(
-        "backup-partial",
-        "while a leaderless table has too few reachable replicas, still back up the other tables",
-        Requires = BackupTargets
-    )]
-    public bool BackupPartial { get; init; }
-
     [TimeOption(
         "archive-every",
         "1s",

@@ -21,10 +21,9 @@ internal readonly record struct SpecifiedValue(string Text, string Source);
 internal sealed class OptionSources
 {
     /// <summary>
-    /// What <c>--profile production</c> stands for. Installations rely on this list, so another needs a new name. Its
-    /// limit on work admits the 1,000 events that Kubernetes puts on one lease, even with the longest names.
+    /// What <c>--profile production</c> stands for. Installations rely on this list, so another needs a new name.
     /// </summary>
-    private const string ProductionProfile = "--max-write-work=5000 --protect-columns --unique-ids";
+    private const string ProductionProfile = "--unique-ids";
 
     private readonly Dictionary<string, SpecifiedValue> _specified = [];
     private readonly List<string> _errors;
