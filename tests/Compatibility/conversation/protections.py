@@ -1,24 +1,14 @@
-"""The options that protect data from mistakes, and commands that a script may repeat."""
+"""Commands that erase or undo, and commands that a script may repeat."""
 
 from collections.abc import Iterator
 
-from .columns import DROPS, MIGRATIONS, USES, N
+from .columns import DROPS, USES, N
 from .commands import watched
-from .steps import Scene, command, put_rows, request, start, token
-from .subjects import COLUMNS, KEYS, PEOPLE, ROWS, TABLE
+from .steps import Scene, command, put_rows, request, token
+from .subjects import PEOPLE, ROWS, TABLE
 
 
 def scenes() -> Iterator[Scene]:
-    ensure = request(f"POST {TABLE}/ensure", {"columns": COLUMNS})
-    migrations = [*MIGRATIONS.values(), *([*PEOPLE, *steps, ensure, *USES] for steps in DROPS.values())]
-    yield (
-        "column changes with --protect-columns",
-        [
-            start("n1", "--protect-columns"),
-            KEYS,
-            *(step for steps in migrations for step in (*steps, request(f"DELETE {TABLE}"))),
-        ],
-    )
     erase = request(f"PUT {TABLE}/columns/n?erase=true", N)
     for drop, steps in DROPS.items():
         yield f"a column is {drop} and erased", [*PEOPLE, *watched(ROWS, erase, *steps, erase), *USES]
