@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using RaftCluster.Chaos.Cluster;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Chaos.History;
@@ -14,7 +15,7 @@ namespace RaftCluster.Chaos.Runs;
 /// Takes backups during a run. Afterwards it restores each into a separate cluster, and records the contents as if a
 /// list had returned them at the time of the backup. The regular checks then verify them.
 /// </summary>
-internal sealed class Backups(FaultContext context, Random chance)
+internal sealed partial class Backups(FaultContext context, Random chance)
 {
     /// <summary>Stands for the node in the records of a restored archive.</summary>
     public const string ArchiveName = "archive";
@@ -264,6 +265,17 @@ internal sealed class Backups(FaultContext context, Random chance)
             return;
         }
 
+        // The node continues far above the restored revision, so only the command names that.
+        var reached = RestoredRevision().Match(said) is { Success: true } named
+            ? long.Parse(named.Groups[1].ValueSpan, CultureInfo.InvariantCulture)
+            : throw new HarnessException($"'{command[0]}' names no revision: {said}");
+        if (save.Revision is { } wanted && wanted != reached)
+        {
+            context.Violate(new(Checks.Promise.BackupsRestore, save.Key, $"revision {wanted}", $"{reached}"));
+        }
+
+        save = save with { Revision = reached };
+
         // The copy is read on loopback without the cluster's tokens, which a recovered node must be told to do without.
         await using var node = new NodeProcess(
             context.Program,
@@ -280,7 +292,7 @@ internal sealed class Backups(FaultContext context, Random chance)
                 async () => await NodeView.OfAsync(node, NodeView.Short) is { Role: "leader" } view ? view : null,
                 CancellationToken.None
             )
-            is not { } started
+            is null
         )
         {
             context.Violate(
@@ -304,7 +316,6 @@ internal sealed class Backups(FaultContext context, Random chance)
                     Workload = workload,
                     Kind = OperationKind.List,
                     Key = prefix,
-                    Revision = save.Revision ?? started.Revision,
                     Consistency = Consistency.Local,
                     Rows =
                     [
@@ -328,13 +339,7 @@ internal sealed class Backups(FaultContext context, Random chance)
             await RestoredRows.CheckAsync(context, saved, target => GetAsync(connection, target));
         }
 
-        await _events.CheckAsync(
-            save with
-            {
-                Revision = save.Revision ?? started.Revision,
-            },
-            (method, target, body) => AskAsync(connection, method, target, body)
-        );
+        await _events.CheckAsync(save, (method, target, body) => AskAsync(connection, method, target, body));
         await CheckFenceAsync(connection, save);
         node.Kill();
         await node.GoneAsync();
@@ -395,6 +400,9 @@ internal sealed class Backups(FaultContext context, Random chance)
         await process.WaitForExitAsync();
         return (process.ExitCode, $"{await output}{await error}".Trim());
     }
+
+    [GeneratedRegex(@"follows revision (\d+),")]
+    private static partial Regex RestoredRevision();
 
     private sealed record Taken(string File, Operation Save);
 }

@@ -5,7 +5,7 @@ import shutil
 
 from cluster import PORTS_WITH_LEARNERS, RELEASES, Cluster, Failed, Transport, addresses, ask, get, run, wait
 from features import VOTERS, WEBHOOKS, Features, receiving
-from record import write_site_tokens
+from record import restore_arguments, write_site_tokens
 from stored import differences, unpack
 
 RELEASE = RELEASES["0.4.0"]
@@ -87,20 +87,21 @@ class Archives(Features):
             if stage in CONTINUED:
                 yield from self.compare_alone(stage)
 
-    def compare_restored(self, *stored):
+    def compare_restored(self, *stored, clock=None):
         for stage in [*stored, *self.sample["restores"]]:
             if stage not in CONTINUED:
-                yield from self.compare_alone(stage)
+                yield from self.compare_alone(stage, clock)
 
-    def compare_alone(self, stage):
+    def compare_alone(self, stage, clock=None):
         """Yields the differences of one node: the sample's restored one, or one that is restored now."""
         with receiving(), Cluster(self.programs, self.folder / f"from {stage}", PORTS.values()) as cluster:
             if arguments := self.sample["restores"].get(stage):
-                cluster.raftctl("backup", "restore", *self.absolute(arguments),
-                                "--data", cluster.folder / "e1", "--node", "e1", *addresses(PORTS["e1"]))
+                cluster.raftctl("backup", "restore", *self.absolute(restore_arguments(arguments)),
+                                "--data", cluster.folder / "e1", "--node", "e1", *addresses(PORTS["e1"]),
+                                environment=clock)
             else:
                 (self.folder / stage).rename(cluster.folder / "e1")
-            port = cluster.start("e1", "--site-tokens", self.folder / "e-tokens", *WEBHOOKS)
+            port = cluster.start("e1", "--site-tokens", self.folder / "e-tokens", *WEBHOOKS, environment=clock)
             wait("a leader", lambda: get(port, "/v1/kv?limit=1"))
             yield from cluster.compare_state_versions(stage, is_restored=bool(arguments))
             yield from self.compare(stage)

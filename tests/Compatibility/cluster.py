@@ -6,6 +6,7 @@ import http.client
 import itertools
 import json
 import os
+import shutil
 import socket
 import ssl
 import struct
@@ -106,6 +107,17 @@ def run(*command, environment=None, folder=None):
                           stdin=subprocess.DEVNULL, capture_output=True, encoding="utf-8", timeout=TIMEOUT)
 
 
+def shifted_clock(folder, made):
+    """Returns the variables that set a program's clock to a minute after that time, if this machine can do that."""
+    if sys.platform != "linux" or not shutil.which("cc"):
+        return None
+    library, seconds = folder / "clock.so", made + 60 - time.time()
+    done = run("cc", "-shared", "-fPIC", f"-DOFFSET=({seconds:.0f}L)", "-o", library, HERE / "clock.c", "-ldl")
+    if done.returncode:
+        raise Failed(f"clock.c does not compile: {done.stderr}")
+    return {"LD_PRELOAD": str(library)}
+
+
 def addresses(ports):
     return ["--http", Transport.url(ports[0]), "--peer", f"127.0.0.1:{ports[1]}"]
 
@@ -176,8 +188,8 @@ class Cluster:
                 if status["stateVersion"] != (due := status["ownStateVersion"] if is_restored else FLOOR):
                     yield f"{stage}: {name} has state version {status['stateVersion']} instead of {due}"
 
-    def raftctl(self, *arguments):
-        done = run(self.programs.raftctl, *arguments)
+    def raftctl(self, *arguments, environment=None):
+        done = run(self.programs.raftctl, *arguments, environment=environment)
         if done.returncode != 0:
             raise Failed(f"raftctl {arguments[0]} ended with {done.returncode}: {done.stderr or done.stdout}")
         return done

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from archives import EU, PORTS, body, check_files, wait_for_archive
-from cluster import RELEASES, Cluster, Programs, ask, get, wait
+from cluster import RELEASES, Cluster, Programs, ask, get, shifted_clock, wait
 from record import write_site_tokens
 from stored import differences
 from timelines import ELECTING, Timelines, check_builds
@@ -94,4 +94,13 @@ def check_data(programs: Programs, folder: Path) -> Iterator[str]:
 
 
 def check_backups(programs: Programs, folder: Path) -> Iterator[str]:
-    yield from Failovers(programs, folder).compare_restored()
+    record = Failovers(programs, folder)
+    # The restored leases last a day.
+    if not (clock := shifted_clock(folder, record.sample["time"])):
+        print("backups: the restores are skipped, because they need Linux and cc")
+        return
+    # The release gave each lease its whole ttl again. Now each keeps its own deadline.
+    for question in record.sample["stages"]["restored"]:
+        if question.get("kind") == "apart":
+            question["most"] = 3600
+    yield from record.compare_restored(clock=clock)

@@ -11,9 +11,9 @@ import threading
 
 import packages
 from cluster import (ADMIN_TOKEN, PORTS_WITH_LEARNERS, PORTS_WITH_TLS, RELEASES, WEBHOOK_PORT, Cluster, Failed,
-                     Transport, addresses, ask, get, run, wait)
+                     Transport, addresses, ask, get, run, shifted_clock, wait)
 from editor import Editor
-from record import Record, write_site_tokens
+from record import Record, restore_arguments, write_site_tokens
 from stored import differences, unpack
 
 RELEASE = RELEASES["0.3.0"]
@@ -147,17 +147,24 @@ def check_backups(programs, folder):
     """Yields the differences of nodes that are restored from the release's backups."""
     record = Features(programs, folder)
     write_site_tokens(folder, {})
+    # The restored locks last 12 hours.
+    if not (clock := shifted_clock(folder, record.sample["time"])):
+        print("backups: the restores are skipped, because they need Linux and cc")
+        return
+    # The release dropped the history in this restore.
+    stages = record.sample["stages"]
+    stages["full"] = [question for question in stages["full"] if question["answer"].get("status") != 410]
     for stage, arguments in record.sample["backups"].items():
         # Each stage begins with the device's file and the local settings as the release left them.
         for name in ("device", "settings"):
             shutil.rmtree(folder / name, ignore_errors=True)
         unpack(RELEASE / "sample.tar.xz", folder)
         files = [folder / word for word in arguments if not word.startswith("-")]
-        options = [word for word in arguments if word.startswith("-")]
+        options = [word for word in restore_arguments(arguments) if word.startswith("-")]
         with receiving(), Cluster(programs, folder / f"from {stage}", PORTS.values()) as cluster:
             cluster.raftctl("backup", "verify", *files)
             cluster.raftctl("backup", "restore", *files, *options,
-                            "--data", cluster.folder / "e1", "--node", "e1", *addresses(PORTS["e1"]))
+                            "--data", cluster.folder / "e1", "--node", "e1", *addresses(PORTS["e1"]), environment=clock)
             port = cluster.start("e1", "--site-tokens", folder / "e-tokens", *WEBHOOKS)
             wait("a leader", lambda: get(port, "/v1/kv?limit=1"))
             yield from cluster.compare_state_versions(stage, is_restored=True)

@@ -19,11 +19,12 @@ from cluster import (
     ask,
     get,
     run,
+    shifted_clock,
     wait,
 )
 from features import VOTERS
 from questions import SLOW_SWEEP
-from receipts import Receipts, shifted_clock
+from receipts import Receipts
 from record import write_site_tokens
 from stored import differences, unpack
 from timelines import electing

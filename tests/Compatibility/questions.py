@@ -1,5 +1,5 @@
 """Opens the data folders and backups of version 0.2.0, whose record holds each question with its answer."""
-from cluster import PORTS_OF_SITES, RELEASES, Cluster, addresses, get, wait
+from cluster import PORTS_OF_SITES, RELEASES, Cluster, addresses, get, shifted_clock, wait
 from record import Record, write_site_tokens
 from stored import differences, unpack
 
@@ -35,11 +35,16 @@ def check_backups(programs, folder):
     """Yields the differences of nodes that are restored from the release's backups."""
     unpack(RELEASE / "backups.tar.gz", folder)
     write_site_tokens(folder, {})
+    # The restored leases last a day.
+    if not (clock := shifted_clock(folder, SAMPLE["time"])):
+        print("backups: the restores are skipped, because they need Linux and cc")
+        return
     for stage, files in SAMPLE["backups"].items():
         files = [folder / file for file in files]
         with Cluster(programs, folder / f"from {stage}", PORTS_OF_SITES.values()) as cluster:
             cluster.raftctl("backup", "verify", *files)
-            cluster.raftctl("backup", "restore", *files, "--data", cluster.folder / "e1", "--node", "e1", *addresses(PORTS_OF_SITES["e1"]))
+            cluster.raftctl("backup", "restore", *files, "--data", cluster.folder / "e1", "--node", "e1",
+                            *addresses(PORTS_OF_SITES["e1"]), environment=clock)
             port = cluster.start("e1", "--site-tokens", folder / "e-tokens", *SLOW_SWEEP)
             wait("a leader", lambda: get(port, "/v1/cluster")["leader"])
             yield from cluster.compare_state_versions(stage, is_restored=True)

@@ -2,15 +2,13 @@
 
 import json
 import shutil
-import sys
-import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, Optional
 
 from archives import PORTS, body, check_files, wait_for_archive
-from cluster import HERE, RELEASES, Cluster, Failed, Programs, Transport, addresses, ask, get, run, wait
+from cluster import RELEASES, Cluster, Failed, Programs, Transport, addresses, ask, get, run, shifted_clock, wait
 from failovers import REPLICA, Failovers
 from record import write_site_tokens
 from stored import differences
@@ -78,17 +76,6 @@ def orders(port: int, path: str) -> str:
         done = {"claim": taken["claim"], "done": [event["id"] for event in taken["events"]]}
         ask(port, "POST", f"{path}/settle", json.dumps(done))
     return " ".join(f"{keys}*{order}" for order, keys in sorted(Counter(values.values()).items()))
-
-
-def shifted_clock(folder: Path, made: float) -> Optional[dict[str, str]]:
-    """Returns the variables that set a program's clock to a minute after that time, if this machine can do that."""
-    if sys.platform != "linux" or not shutil.which("cc"):
-        return None
-    library, seconds = folder / "clock.so", made + 60 - time.time()
-    done = run("cc", "-shared", "-fPIC", f"-DOFFSET=({seconds:.0f}L)", "-o", library, HERE / "clock.c", "-ldl")
-    if done.returncode:
-        raise Failed(f"clock.c does not compile: {done.stderr}")
-    return {"LD_PRELOAD": str(library)}
 
 
 def check_interrupted(programs: Programs, folder: Path) -> Iterator[str]:

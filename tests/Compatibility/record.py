@@ -23,6 +23,11 @@ def write_site_tokens(folder, tokens):
         new.replace(folder / f"{site[0]}-tokens")
 
 
+def restore_arguments(recorded):
+    """Every restore keeps the history, for which a release needed an option."""
+    return [word for word in recorded if word != "--keep-revision"]
+
+
 def without_swept_tokens(expected, actual):
     """A leader removes a token a day after its end, in a sweep that may come before or after the question."""
     if expected.get("status") != 200 or actual.get("status") != 200 or "items" not in expected.get("body", {}):

@@ -39,14 +39,16 @@ public sealed class BackupTests : ClusterTests
         );
 
         await using var restored = New("r1", Path.Combine(Folder, "r1"));
-        (await RestoreAsync(restored, full, increment)).Succeeds();
+        var report = JsonElement.Parse((await RestoreAsync(restored, full, increment, "--json")).Succeeds().Out);
+        var revision = saved.GetProperty("revision").GetInt64();
+        Assert.Equal(
+            (revision, saved.GetProperty("stateHash").GetString()),
+            (report.GetProperty("revision").GetInt64(), report.GetProperty("stateHash").GetString())
+        );
         restored.Start();
         await restored.ReadyAsync();
-        var view = await restored.ViewAsync();
-        Assert.Equal(
-            (saved.GetProperty("revision").GetInt64(), saved.GetProperty("stateHash").GetString()),
-            (view!.Revision, view.StateHash)
-        );
+        var view = (await restored.ViewAsync())!;
+        Assert.Equal(report.GetProperty("raisedTo").GetInt64(), view.Revision);
         await using var second = New("r2", Path.Combine(Folder, "r2"), join: restored);
         await using var third = New("r3", Path.Combine(Folder, "r3"), join: restored);
         foreach (var node in (NodeProcess[])[second, third])
@@ -67,7 +69,9 @@ public sealed class BackupTests : ClusterTests
                         rows.GetValueOrDefault(entry.Key)
                     )
             );
-            Assert.Equal(view.Revision, rows.Count);
+            Assert.Equal(revision, rows.Count);
+            var lost = await node.Client.SendAsync(HttpMethod.Get, $"/v1/kv?rev={revision + 1}", body: null);
+            Assert.Equal((410, "compacted"), (lost.Status, lost.Code));
         }
 
         await RefusesWhatIsOfTheOldHistoryAsync(second, ledger.Newest.Session);

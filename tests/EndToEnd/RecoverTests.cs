@@ -83,7 +83,6 @@ public sealed class RecoverTests : ClusterTests
         }
 
         await Cluster.SameStateAsync(20);
-        var hash = (await left.ViewAsync())!.StateHash;
         foreach (var node in Cluster.Nodes)
         {
             await node.KillAsync();
@@ -94,7 +93,7 @@ public sealed class RecoverTests : ClusterTests
             Directory.Delete(gone.Settings.Data, recursive: true);
         }
 
-        (await RecoverAsync(left.Settings.Data, "--i-accept-data-loss")).Succeeds();
+        var done = (await RecoverAsync(left.Settings.Data, "--i-accept-data-loss")).Succeeds();
 
         // Under its old command line it does not start: that names members which are no more.
         left.Start();
@@ -107,7 +106,12 @@ public sealed class RecoverTests : ClusterTests
         // A linearizable read, which waits until everything in the log is applied.
         Assert.Equal("value 19", (await recovered.Client.GetAsync("row/19")).Text);
         var view = (await recovered.ViewAsync())!;
-        Assert.Equal((20, hash), (view.Revision, view.StateHash));
+        Assert.Contains($"revision {view.Revision} follows revision 20,", done.Out, StringComparison.Ordinal);
+        var rows = await Audit.RowsAsync(recovered, (await recovered.Client.GetAsync("any")).Session);
+        Assert.Equal(
+            Enumerable.Range(0, 20).Select(row => new Audit.Row($"value {row}", row + 1, 1)),
+            Enumerable.Range(0, 20).Select(row => rows[$"row/{row}"])
+        );
 
         // While a node runs on it, nothing is done to it.
         var refused = await RecoverAsync(left.Settings.Data, "--i-accept-data-loss");

@@ -16,6 +16,7 @@ public sealed partial class KubernetesTests
 {
     private const string Default = "/api/v1/namespaces/default";
     private const string Maps = $"{Default}/configmaps";
+    private const string Accounts = $"{Default}/serviceaccounts";
 
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
@@ -167,22 +168,31 @@ public sealed partial class KubernetesTests
                 (await RaftctlRun.OfAsync(store.Nodes, ["get", "compact_rev_key", .. store.Login])).ExitCode == 0
         );
         await ApplyMapAsync(kube, "saved", "restore");
+        await ApplyAccountAsync(kube, "saved");
         _ = (await RaftctlRun.OfAsync(store.Nodes, ["backup", "save", backup, .. store.Login])).Succeeds();
         await ApplyMapAsync(kube, "lost", "restore");
         await ScaleAsync(kube, 12);
 
         await store.RestoreAsync(backup);
         await ApplyMapAsync(kube, "new", "restore");
+        await ApplyAccountAsync(kube, "new");
 
+        // The cache of maps has a lost write, and must list again. That of accounts has none, and may continue.
         // Version 0 asks for the API server's cache, from which the controllers read.
         foreach (var from in (string[])["&resourceVersion=0", ""])
         {
-            await kube.UntilAsync(
-                "the list has what the store has",
-                async () =>
-                    (await kube.ListAsync($"{Maps}?labelSelector=step%3Drestore{from}")).Select(NameOf).Order().ToList()
-                        is ["new", "saved"]
-            );
+            foreach (var kind in (string[])[Maps, Accounts])
+            {
+                await kube.UntilAsync(
+                    $"the list of {kind} has what the store has",
+                    async () =>
+                        (await kube.ListAsync($"{kind}?labelSelector=step%3Drestore{from}"))
+                            .Select(NameOf)
+                            .Order()
+                            .ToList()
+                            is ["new", "saved"]
+                );
+            }
         }
 
         Assert.Equal(404, (await kube.SendAsync(HttpMethod.Get, $"{Maps}/lost")).Status);
@@ -231,6 +241,18 @@ public sealed partial class KubernetesTests
             metadata:
               name: {{name}}
               labels: {step: {{step}} }
+            """
+        );
+
+    private static Task ApplyAccountAsync(ControlPlane kube, string name) =>
+        kube.ApplyAsync(
+            $"{Accounts}/{name}",
+            $$"""
+            apiVersion: v1
+            kind: ServiceAccount
+            metadata:
+              name: {{name}}
+              labels: {step: restore}
             """
         );
 

@@ -62,9 +62,8 @@ public sealed class ImportTests : IDisposable
     public void A_note_takes_no_revision()
     {
         var before = _store.Applied;
-        _ = Apply([.. Notes.RecordEtcdClients.Then]);
+        _ = Apply([.. Notes.ForgetRejection.Then]);
         using var rows = _store.Read();
-        Assert.True(Notes.HasEtcdClients(rows));
         Assert.Equal((before.Revision, before.StateHash), (rows.Position.Revision, rows.Position.StateHash));
     }
 

@@ -63,6 +63,7 @@ public sealed class LeftOverLeaseTests
         var (full, more, data) = (folder.Sub("full"), folder.Sub("more"), folder.Sub("data"));
         await using var node = await StartAsync();
         var store = node.Node.Store;
+        node.Node.Consensus.EntryTime = static () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow);
         await (isDropInIncrement ? node.GrantLeaseAsync() : FillAndDropAsync(node));
         var since = store.Applied.Revision;
         await BackupFiles.FullAsync(store, folder.Sub("copy"), full, EntryCodec.Format);

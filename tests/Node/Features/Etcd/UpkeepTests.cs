@@ -3,7 +3,6 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Etcd;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
-using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Platform.Space;
 
@@ -112,27 +111,6 @@ public sealed class UpkeepTests
             told,
             (await new EtcdClient(node).CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest())).Version
         );
-    }
-
-    [Fact]
-    public async Task A_read_notes_that_etcd_clients_are_there_and_monitoring_does_not()
-    {
-        await using var node = await TestNode.LeaderAsync();
-        await node.PutAsync("a", "1");
-        var client = new EtcdClient(node);
-        _ = await client.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest());
-        _ = await node.GetAsync("/health");
-        Assert.False(IsNoted());
-
-        _ = await client.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("a") });
-        await node.WhenRowsAsync("it is noted", IsNoted);
-        Assert.Equal(1, node.Store.Applied.Revision);
-
-        bool IsNoted()
-        {
-            using var rows = node.Store.Read();
-            return Notes.HasEtcdClients(rows);
-        }
     }
 
     [Theory]

@@ -1,7 +1,9 @@
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Features.Subscriptions;
+using RaftCluster.Node.Operations.Retention;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Node.Features.Backups;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
@@ -50,20 +52,29 @@ public sealed class SubscriptionRestoreTests : IAsyncLifetime
         await restored.SettleAsync(old, status: 400);
     }
 
-    [Theory]
-    [InlineData(true, "active")]
-    [InlineData(false, "lost")]
-    public async Task Raised_revision_loses_only_a_subscription_with_unfinished_events(bool isDone, string state)
+    [Fact]
+    public async Task Lag_hold_and_replay_respect_the_skipped_revisions()
     {
         await _node.SubscribeAsync();
         await BackUpAsync();
-        await PutAsync("a");
-        await _node.DrainAsync(isDone ? 1 : 0);
+        await PutAsync("a", "b");
+        var point = Revision;
 
-        await using var restored = await RestoreAsync(long.MaxValue, raises: true);
+        await using var restored = await RestoreAsync(long.MaxValue);
 
-        await restored.ExpectAsync(isDone ? 200 : 410, "POST", $"{One}/resume");
-        Assert.Equal(state, (await restored.StatusAsync()).Text("state"));
+        var lag = (await restored.StatusAsync()).GetProperty("lag").GetProperty("revisions").GetInt64();
+        Assert.InRange(lag, 3, 4);
+        await restored.ExpectAsync(410, "POST", $"{One}/replay", $$"""{"from":{{point + 2}}}""");
+
+        // The restored node's own writes have the backup's time, so the hold has not started again yet.
+        using (var rows = restored.Store.Read())
+        {
+            var (holders, later) = (restored.Services.HistoryHolders, DateTimeOffset.UtcNow.AddYears(1));
+            Assert.InRange(Compaction.FloorOf(rows, holders, new(Age: null, Revisions: 0), later), 0, point - 2);
+        }
+
+        await restored.ExpectAsync(200, "POST", $"{One}/replay", $$"""{"from":{{point + 1}}}""");
+        Assert.Equal("new", await ResumeAsync(restored));
     }
 
     [Theory]
@@ -176,13 +187,19 @@ public sealed class SubscriptionRestoreTests : IAsyncLifetime
         _since = (await BackupFiles.FullAsync(_node.Store, _folder.Sub("copy"), _folder.Sub("full"))).Revision;
 
     /// <summary>Restores the backup and an increment of now, and writes the key <c>new</c> there.</summary>
-    private async Task<TestNode> RestoreAsync(long upTo, bool raises = false)
+    private async Task<TestNode> RestoreAsync(long upTo)
     {
         var folder = _folder.Sub("restored");
         await BackupFiles.IncrementAsync(_node.Store, _since, _folder.Sub("increment"));
         BackupFiles.Unpack(_folder.Sub("full"), folder);
         BackupFiles.Replay(_folder.Sub("increment"), folder, upTo);
-        var start = RevisionRaise.Run(folder, hasEtcdClients: false, raises, DateTimeOffset.UtcNow);
+        AppliedPosition start;
+        using (var rows = RowStore.Open(folder))
+        {
+            var (_, skip) = RevisionRaise.Skip(rows, rows.Applied.Revision, rows.Applied, DateTimeOffset.UtcNow);
+            RevisionRaise.Apply(rows, skip);
+            start = rows.Applied;
+        }
 
         var restored = await TestNode.LeaderAsync(history: new History(0xabcdUL << 48, 2));
         restored.Consensus.HistoryId = 0xabcdUL << 48;

@@ -89,8 +89,9 @@ public sealed class BackupCommandTests : IAsyncLifetime
     [Fact]
     public async Task A_restored_folder_is_a_node_of_a_new_cluster_in_the_next_epoch()
     {
-        var (code, _, error) = await RestoreAsync(Full, First, Second);
+        var (code, output, error) = await RestoreAsync(Full, First, Second);
         Assert.Equal((ExitCode.Ok, ""), (code, error));
+        Assert.Contains($"revision 5, state hash {_reached.StateHash}", output, StringComparison.Ordinal);
         Assert.Null(DataFolder.Open(Data, out var folder));
         using (folder)
         {
@@ -103,11 +104,11 @@ public sealed class BackupCommandTests : IAsyncLifetime
                 [new Member("n1", new Uri("http://127.0.0.1:9001"), new("127.0.0.1", 9002))]
             );
 
-            // Two more entries record the fork, and the offset of ids.
-            Assert.Equal(_reached with { Index = _reached.Index + 2 }, storage.Rows.Applied);
+            using var rows = storage.Rows.Read();
+            Assert.Equal((_reached.Revision, rows.Position.Revision), (rows.Gaps.Last.After, rows.Gaps.Last.End));
             Assert.Equal(EntryCodec.Format, storage.Newest.Configuration.StateVersion);
             Assert.Equal(
-                (_reached.Index + 2, _reached.Term),
+                (rows.Position.Index, _reached.Term),
                 (storage.Log.LastIndex, storage.Log.TermAt(storage.Log.LastIndex))
             );
             Assert.Equal(BackupFiles.Header.CurrentTerm, storage.Votes.Term);
@@ -138,7 +139,8 @@ public sealed class BackupCommandTests : IAsyncLifetime
     {
         Assert.Equal(ExitCode.Ok, (await RestoreAsync(Full, First, Second, "--to-revision", $"{revision}")).Code);
         using var store = RowStore.Open(Path.Combine(Data, "store"));
-        Assert.Equal((revision, value), (store.Applied.Revision, store.Value("a")));
+        using var rows = store.Read();
+        Assert.Equal((revision, value), (rows.Gaps.Last.After, store.Value("a")));
     }
 
     [Fact]

@@ -5,7 +5,6 @@ using RaftCluster.Chaos.Faults;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Tools.Offline;
-using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Node.Features.Backups;
 using RaftCluster.Tests.StateMachine;
@@ -84,7 +83,8 @@ public sealed class CutOffTests : IAsyncLifetime
             await using (var storage = await NodeStorage.OpenAsync(data, LostCluster.Members))
             {
                 Assert.Equal("n2", Assert.Single(storage.Newest.Configuration.Members).Id);
-                Assert.Equal((9, 3), (storage.Log.LastIndex, storage.Votes.Term));
+                using var rows = storage.Rows.Read();
+                Assert.Equal((9, 3), (rows.Gaps.Listed[0].After, storage.Votes.Term));
                 Assert.Null(storage.RebuildReason);
             }
 
@@ -98,12 +98,6 @@ public sealed class CutOffTests : IAsyncLifetime
     public async Task Cut_off_restore_is_whole_or_unusable_and_leaves_the_backup_intact()
     {
         var (backup, reached) = await BackUpAsync();
-
-        // One more entry records the fork.
-        reached = reached with
-        {
-            Index = reached.Index + 1,
-        };
         var before = await File.ReadAllBytesAsync(backup, TestContext.Current.CancellationToken);
         var met = new HashSet<string>();
         foreach (var (number, cut) in Cuts("identity.json").Index())
@@ -143,20 +137,22 @@ public sealed class CutOffTests : IAsyncLifetime
         Assert.Superset(new HashSet<string> { "rename of identity.json" }, met);
     }
 
-    private async Task<(string File, AppliedPosition Reached)> BackUpAsync()
+    private async Task<(string File, long Reached)> BackUpAsync()
     {
         using var store = RowStore.Open(_folder.Sub("store"));
         store.Do(Entries.Put("a", "1"));
         store.Do(Entries.Put("b", "1", table: "users"));
         await BackupFiles.FullAsync(store, _folder.Sub("copy"), _folder.Sub("backup"));
-        return (_folder.Sub("backup"), store.Applied);
+        return (_folder.Sub("backup"), store.Applied.Revision);
     }
 
-    private static async Task<AppliedPosition> RowsAsync(string data)
+    private static async Task<long> RowsAsync(string data)
     {
         await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members);
         Assert.Equal(storage.Rows.Applied.Index, storage.Log.LastIndex);
-        return storage.Rows.Applied;
+        Assert.Equal(("1", "1"), (storage.Rows.Value("a"), storage.Rows.Value("b", table: "users")));
+        using var rows = storage.Rows.Read();
+        return rows.Gaps.Last.After;
     }
 
     /// <summary>

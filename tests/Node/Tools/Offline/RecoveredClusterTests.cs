@@ -106,6 +106,19 @@ public sealed class RecoveredClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Rows_of_a_dropped_table_are_not_reported_as_merged()
+    {
+        await StartClusterAsync("{}");
+        await FillAsync(1, "all");
+        await StopAsync(3);
+        await _nodes[1].UntilAsync("DELETE /v1/tables/carts", answer => answer.Status is 200 or 404);
+        await StopAsync(1, 2);
+        Directory.Delete(Path.Combine(Data(1), "leaderless"), recursive: true);
+
+        Assert.Contains("leaderless 0 of its rows", await RecoverAsync(1, 3), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Corrupt_replica_of_the_chosen_directory_is_replaced()
     {
         await StartClusterAsync("{}");

@@ -73,7 +73,7 @@ public sealed class RecoveryTests : IDisposable
         await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members);
         Assert.Equal("n2", Assert.Single(storage.Newest.Configuration.Members).Id);
 
-        // Two more entries record the fork, and the offset of ids.
+        // Two more entries skip revisions, and record the fork.
         Assert.Equal((1, 11, 3), (storage.Log.FirstIndex, storage.Log.LastIndex, storage.Votes.Term));
         using var replayed = RowStore.Open(_folder.Sub("replayed"));
         RowReplay.Apply(replayed, storage.Log, last: 9);

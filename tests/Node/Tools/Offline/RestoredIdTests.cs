@@ -25,11 +25,8 @@ public sealed class RestoredIdTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    [Theory]
-    [InlineData("--keep-revision")]
-    [InlineData("--raise-revision")]
-    [InlineData("--skip-revisions")]
-    public async Task Each_restore_goes_on_above_the_ids_of_the_one_before(string second)
+    [Fact]
+    public async Task Each_restore_goes_on_above_the_ids_of_the_one_before()
     {
         using (var store = RowStore.Open(_folder.Sub("store")))
         {
@@ -40,13 +37,17 @@ public sealed class RestoredIdTests : IDisposable
         long fence;
         await using (var restored = await RestoreAsync("first"))
         {
-            Assert.Equal((1, "1"), (restored.Rows.Applied.Revision, restored.Rows.Value("row", revision: 1)));
+            Assert.Equal("1", restored.Rows.Value("row", revision: 1));
+
+            // A leader whose clock is an hour ahead has raised the ids.
+            var later = UnixTime.ToMicroseconds(DateTimeOffset.UtcNow);
+            restored.Rows.DoEncoded(Notes.EncodeIdOffset(TimeSpan.MicrosecondsPerHour), later);
             await SaveAsync(restored.Rows, "second");
             fence = Acquire(restored.Rows).Fence;
             Assert.InRange(fence, Year2020, LargestSafe);
         }
 
-        await using var again = await RestoreAsync("second", second);
+        await using var again = await RestoreAsync("second");
         var held = Acquire(again.Rows);
         Assert.InRange(held.Fence, fence + 1, fence + TimeSpan.MicrosecondsPerDay);
         Assert.Equal(held.Fence, held.Lease);
@@ -67,6 +68,7 @@ public sealed class RestoredIdTests : IDisposable
         using var joined = RowStore.Open(_folder.Sub("joined"));
         RowReplay.Apply(joined, storage.Log, storage.Log.LastIndex);
         RowReplay.Apply(storage.Rows, storage.Log, storage.Log.LastIndex);
+        Assert.Equal(storage.Rows.Applied, joined.Applied);
         var fence = Acquire(storage.Rows).Fence;
         Assert.Equal((true, fence), (fence > Year2020, Acquire(joined).Fence));
         Assert.Equal(EntryCodec.Format, storage.Newest.Configuration.StateVersion);
@@ -103,7 +105,11 @@ public sealed class RestoredIdTests : IDisposable
         await using var storage = sample == "data" ? await RecoverAsync("n1") : await RestoreAsync("full.raftbackup");
 
         Assert.Equal(EntryCodec.Format, storage.Newest.Configuration.StateVersion);
-        Assert.InRange(storage.Rows.Applied.Revision, 100, 1000);
+        using (var rows = storage.Rows.Read())
+        {
+            Assert.InRange(rows.Gaps.Last.After, 100, 1000);
+        }
+
         Assert.InRange(Acquire(storage.Rows).Fence, Year2020, LargestSafe);
         Assert.InRange(GenerateKey(storage.Rows), Year2020, LargestSafe);
 
@@ -114,11 +120,8 @@ public sealed class RestoredIdTests : IDisposable
         }
     }
 
-    [Theory]
-    [InlineData("--keep-revision")]
-    [InlineData("--raise-revision")]
-    [InlineData("--skip-revisions")]
-    public async Task Generated_keys_go_on_above_those_of_the_lost_cluster(string option)
+    [Fact]
+    public async Task Generated_keys_go_on_above_those_of_the_lost_cluster()
     {
         using (var store = RowStore.Open(_folder.Sub("store")))
         {
@@ -126,7 +129,7 @@ public sealed class RestoredIdTests : IDisposable
             await SaveAsync(store, "first");
         }
 
-        await using var restored = await RestoreAsync("first", option);
+        await using var restored = await RestoreAsync("first");
 
         var key = GenerateKey(restored.Rows);
         using var rows = restored.Rows.Read();
@@ -147,7 +150,7 @@ public sealed class RestoredIdTests : IDisposable
             await SaveAsync(store, "first");
         }
 
-        await using var restored = await RestoreAsync("first", "--skip-revisions");
+        await using var restored = await RestoreAsync("first");
         var (after, skippedTo) = (restored.Rows, restored.Rows.Applied.Revision);
         after.Do(Entries.Put("page", "new"));
 
@@ -197,7 +200,7 @@ public sealed class RestoredIdTests : IDisposable
             await SaveAsync(store, "first");
         }
 
-        await using var restored = await RestoreAsync("first", "--skip-revisions");
+        await using var restored = await RestoreAsync("first");
         restored.Rows.Do(Entries.Put("after"));
         var last = restored.Rows.Checkpoint(_folder.Sub("snapshot")).Revision;
         await using var joined = await TestNode.LeaderAsync();
@@ -232,7 +235,7 @@ public sealed class RestoredIdTests : IDisposable
             await SaveAsync(store, "first");
         }
 
-        await using var storage = await RestoreAsync("first", "--raise-revision");
+        await using var storage = await RestoreAsync("first");
 
         Assert.Equal(restored, storage.Rows.Value("compact_rev_key"));
     }
@@ -300,13 +303,10 @@ public sealed class RestoredIdTests : IDisposable
     private async Task SaveAsync(RowStore store, string name) =>
         await BackupFiles.FullAsync(store, _folder.Sub($"{name}.copy"), _folder.Sub(name));
 
-    private async Task<NodeStorage> RestoreAsync(string name, params string[] words)
+    private async Task<NodeStorage> RestoreAsync(string name)
     {
         var data = _folder.Sub($"{name}.data");
-        await RunAsync(
-            BackupCommand.RunAsync,
-            ["restore", _folder.Sub(name), "--node", "n1", "--data", data, .. words]
-        );
+        await RunAsync(BackupCommand.RunAsync, "restore", _folder.Sub(name), "--node", "n1", "--data", data);
         return await NodeStorage.OpenAsync(data, LostCluster.Members);
     }
 }

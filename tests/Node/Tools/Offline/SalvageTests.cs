@@ -337,7 +337,7 @@ public sealed class SalvageTests : IDisposable
         Assert.Null(storage.RebuildReason);
         var last = skipped.Contains(Last) ? Last - 1 : Last;
 
-        // Two more entries record the fork, and the offset of ids.
+        // Two more entries skip revisions, and record the fork.
         Assert.Equal((last + 1, last + 2), (storage.Log.FirstIndex, storage.Rows.Applied.Index));
         var survey = StoreSurvey.Of(storage.Folders.Current, TestContext.Current.CancellationToken);
         Assert.Equal(Last - skipped.Length, survey.Tables.Single().Rows);
