@@ -262,11 +262,11 @@ public sealed partial class UndoCommandTests
         );
         await node.WriteAsync("PATCH", $"{Table}/rows/c?ttl=30m");
         var end = node.Store.Applied.Revision;
-        await node.WriteAsync("PUT", Table, $$"""{"columns":[{{Address}},{{Paid}}]}""");
+        await node.RedefineAsync(Table, $$"""{"columns":[{{Address}},{{Paid}}]}""");
 
         var prompt = await UndoAsync(node, before, ExitCodes.Ok, $"--until-revision {end} --yes");
 
-        await node.WriteAsync("POST", $"{Table}/ensure", Wide);
+        await node.WriteAsync("PUT", Table, Wide.Replace(Address, $"{Address},{Paid}", StringComparison.Ordinal));
         Assert.Contains("1 rows keep the expiry", prompt.Out, StringComparison.Ordinal);
         Assert.StartsWith(
             """a={"o":{"x":1},"paid":true,"s":"kept"} b={"o":{},"paid":true,""",
@@ -450,7 +450,7 @@ public sealed partial class UndoCommandTests
         await node.RowAsync("a", $$"""{"s":"{{text}}"}""");
         var before = node.Store.Applied.Revision;
         await node.RowAsync("a", $$"""{"h":"{{text}}"}""");
-        await node.WriteAsync("PUT", "/v1/tables/t", Shown + "]}");
+        await node.RedefineAsync("/v1/tables/t", Shown + "]}");
 
         var prompt = await UndoAsync(node, before, ExitCodes.Ok, "--overwrite --yes");
 

@@ -1,6 +1,5 @@
 using RaftCluster.Tests.Node.Http;
 using static RaftCluster.Tests.Node.Features.Sites.TestSites;
-using Answer = RaftCluster.Tests.Node.Http.Answer;
 
 namespace RaftCluster.Tests.Node.Features.Sites;
 
