@@ -27,8 +27,8 @@ public interface IRowReader : IDisposable
     void ChargeTo(IRowMeter meter) { }
 
     /// <summary>
-    /// From now on, reads and counts leave out the rows whose <see cref="Leases.RowDeadlines"/> are at or before a time.
-    /// The sizes of tables and the change log still have them.
+    /// From now on, reads and counts leave out the rows whose <see cref="Leases.RowDeadlines"/> are at or before a
+    /// time. The sizes of tables and the change log still have them.
     /// </summary>
     void HideExpired(long time) { }
 

@@ -64,7 +64,8 @@ internal sealed class WriteBatcher(
 
     private static readonly ExecutionContext _emptyContext = CaptureEmptyContext();
 
-    private readonly ConcurrentDictionary<(Uri Endpoint, string? Token), NodeQueue> _queues = new();
+    // Retries have their own queues, because the header that marks them applies to a whole batch.
+    private readonly ConcurrentDictionary<(Uri Endpoint, string? Token, bool IsRepeat), NodeQueue> _queues = new();
 
     private readonly TimeProvider _time = options.Time;
 
@@ -93,7 +94,10 @@ internal sealed class WriteBatcher(
                 return await ResponseReader.ReadAsync(rejection, _time, timer: null, max: null, cancellation);
             }
 
-            var queue = _queues.GetOrAdd((endpoint, token), static key => new NodeQueue(key.Token));
+            var queue = _queues.GetOrAdd(
+                (endpoint, token, call.IsRepeat == true),
+                static key => new NodeQueue(key.Token, key.IsRepeat)
+            );
             lock (queue)
             {
                 queue.Queue.Enqueue(waiting);
@@ -180,7 +184,7 @@ internal sealed class WriteBatcher(
                 // Tokens come and go. A write that still joins this queue flushes it as usual.
                 if (queue is { InFlight: 0, Token: not null })
                 {
-                    _ = _queues.TryRemove(new((endpoint, queue.Token), queue));
+                    _ = _queues.TryRemove(new((endpoint, queue.Token, queue.IsRepeat), queue));
                 }
 
                 return null;
@@ -240,6 +244,8 @@ internal sealed class WriteBatcher(
                 Credentials = _provider is null ? null : options.WithOnlyToken(queue.Token),
                 ContentType = "application/json",
                 IsRepeatable = batch.TrueForAll(static waiting => waiting.Call.Kind is CallKind.RepeatableWrite),
+                IsRepeat = queue.IsRepeat ? true : null,
+                FirstTriedAt = queue.IsRepeat ? batch.Min(static waiting => waiting.Call.FirstTriedAt) : null,
             };
 
             // The batch runs as long as its most patient caller waits. No single caller may cancel it for the others.
@@ -345,9 +351,11 @@ internal sealed class WriteBatcher(
     }
 
     /// <summary>The queue and state for one node and token. Lock the object itself to access it.</summary>
-    private sealed class NodeQueue(string? token)
+    private sealed class NodeQueue(string? token, bool isRepeat)
     {
         public string? Token => token;
+
+        public bool IsRepeat => isRepeat;
 
         public Queue<PendingWrite> Queue { get; } = new();
 

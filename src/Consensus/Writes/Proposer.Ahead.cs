@@ -74,13 +74,13 @@ internal sealed partial class Proposer
         }
     }
 
-    /// <summary>Whether the queue waits for the entries of earlier terms, on which the first transaction depends.</summary>
+    /// <summary>Whether the queue waits for earlier terms' entries, on which the first transaction depends.</summary>
     private bool WaitsToOpen(long term) => options.FirstTransaction is not null && _appliedTerm < term;
 
     /// <summary>
-    /// Appends <see cref="ConsensusOptions.FirstTransaction"/> if the term lacks it. That completes at once, and no later
-    /// entry can be committed without it. It shares no entry with writes, so <c>recover --skip-entry</c> can skip those
-    /// without changing later ids.
+    /// Appends <see cref="ConsensusOptions.FirstTransaction"/> if the term lacks it. That completes at once, and no
+    /// later entry can be committed without it. It shares no entry with writes, so <c>recover --skip-entry</c> can skip
+    /// those without changing later ids.
     /// </summary>
     private async ValueTask OpenTermAsync(long term, long now)
     {

@@ -137,7 +137,7 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
         CancellationToken waiting
     )
     {
-        // A fence is the revision of its grant, so the feed starts right after this ticket was granted.
+        // A feed of $locks takes a fence for the revision of its grant, so it starts right after this ticket's.
         var query = new FeedQuery
         {
             From = ticket.Fence.Number + 1,

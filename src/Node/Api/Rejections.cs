@@ -58,6 +58,16 @@ internal static class Rejections
             {
                 Outcome = ProblemOutcome.Applied,
             },
+            Outcome.Failed { Kind: FailureKind.InDoubt, Detail: "" } => new Problem(
+                ProblemCode.CommitTimeout,
+                "an earlier attempt may have been applied, and the cluster no longer has the outcomes from that time, "
+                    + "so this retry was not applied: check the rows. --idempotency-keys and --idempotency-keep limit "
+                    + "the stored outcomes",
+                HeaderNames.IdempotencyRepeat
+            )
+            {
+                Outcome = ProblemOutcome.Unknown,
+            },
             Outcome.Failed { Kind: FailureKind.InDoubt } failed => InDoubt(failed.Detail),
             Outcome.Failed { Mismatch: { } mismatch } failed => PatchRejections.Of(
                 mismatch,

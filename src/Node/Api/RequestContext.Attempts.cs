@@ -92,6 +92,12 @@ internal abstract partial class RequestContext
         set => HopsFor(value)?.Remainder = value;
     }
 
+    /// <summary>The time since <see cref="StartTiming"/>; null without that call.</summary>
+    public TimeSpan? TimeAtNode => _hops?.StartedAt is { } started ? Node.Time.GetElapsedTime(started) : null;
+
+    /// <summary>Starts to count the age of a write that is or may become a retry, unless it is counted.</summary>
+    public void StartTiming() => (_hops ??= new()).StartedAt ??= Node.Time.GetTimestamp();
+
     /// <summary>How many forwarded attempts in a row that leader has done nothing with.</summary>
     public int DeclinesBy(Member leader) => _hops is { } hops && hops.DeclinedBy == leader.Id ? hops.Declines : 0;
 
@@ -165,6 +171,7 @@ internal abstract partial class RequestContext
         public ProposalOrigin? OutgoingOrigin { get; set; }
         public BatchRemainder? Remainder { get; set; }
         public string? DeclinedBy { get; set; }
+        public long? StartedAt { get; set; }
         public int Declines { get; set; }
         public bool HasSteps { get; set; }
         public bool HasTakenStep { get; set; }

@@ -1,13 +1,17 @@
 using System.Globalization;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Core.Identity;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Adds to a write's idempotency key what the state machine needs to recognize it at another site.</summary>
+/// <summary>
+/// Adds to a write's idempotency key what the state machine needs to recognize it at another site, or to tell that the
+/// outcome of an earlier attempt may have been evicted.
+/// </summary>
 internal static class SiteAttempts
 {
+    private const string Age = "age=";
+
     /// <summary>Like <see cref="Proposals.KeyOf"/>, with the <see cref="SiteAttempt"/>.</summary>
     /// <param name="original">What a forwarding site has rewritten; null if it has passed on the hash.</param>
     public static IdempotencyOptions? KeyOf(
@@ -35,28 +39,51 @@ internal static class SiteAttempts
     public static bool IsRetry(RequestContext request) =>
         request.Repeat?.StartsWith("true", StringComparison.OrdinalIgnoreCase) == true;
 
-    /// <summary>Reads <c>true; age=MS</c>. A retry without a valid age may be of any age.</summary>
-    private static long FirstTriedAt(RequestContext request)
+    /// <summary>
+    /// The <c>Idempotency-Repeat</c> for the node to which a request is forwarded now. Its age includes the time at
+    /// this node, and this node's own retry is marked like a client's.
+    /// </summary>
+    public static string? RepeatToForward(RequestContext request)
     {
+        if (request.TimeAtNode is null || AgeOf(request) is not { } age)
+        {
+            return request.Repeat;
+        }
+
+        var others = IsRetry(request) ? PartsOf(request).Skip(1).Where(static part => !IsAge(part)) : ["same-key"];
+        return string.Join("; ", others.Prepend(FormattableString.Invariant($"true; {Age}{age}")));
+    }
+
+    private static long FirstTriedAt(RequestContext request) =>
+        AgeOf(request) is { } age
+            ? Math.Max(
+                1,
+                UnixTime.ToMicroseconds(request.Node.Consensus.Clock.GetUtcNow())
+                    - (age * TimeSpan.MicrosecondsPerMillisecond)
+            )
+        : IsRetry(request) ? 1
+        : 0;
+
+    /// <summary>
+    /// The milliseconds since the first attempt began. Null if this is the first, and for a retry without a valid
+    /// <c>age=MS</c>, which may be of any age.
+    /// </summary>
+    private static long? AgeOf(RequestContext request)
+    {
+        var atNode = (long?)request.TimeAtNode?.TotalMilliseconds;
         if (!IsRetry(request))
         {
-            return 0;
+            return request.HasOpenAttempt ? atNode : null;
         }
 
-        using var rows = request.ReadRows();
-        if (OwnSite.Read(rows) is null)
-        {
-            return 0;
-        }
-
-        const string Age = "age=";
-        var age = Array.Find(
-            request.Repeat!.Split(';', StringSplitOptions.TrimEntries),
-            static part => part.StartsWith(Age, StringComparison.OrdinalIgnoreCase)
-        );
-        var now = UnixTime.ToMicroseconds(request.Node.Consensus.Clock.GetUtcNow());
+        var age = Array.Find(PartsOf(request), IsAge);
         return uint.TryParse(age?[Age.Length..], NumberStyles.None, CultureInfo.InvariantCulture, out var ms)
-            ? Math.Max(1, now - (ms * TimeSpan.MicrosecondsPerMillisecond))
-            : 1;
+            ? ms + (atNode ?? 0)
+            : null;
     }
+
+    private static string[] PartsOf(RequestContext request) =>
+        request.Repeat!.Split(';', StringSplitOptions.TrimEntries);
+
+    private static bool IsAge(string part) => part.StartsWith(Age, StringComparison.OrdinalIgnoreCase);
 }

@@ -1,11 +1,9 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
-using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;
 
@@ -19,8 +17,6 @@ internal static partial class ClockCheck
 
     /// <summary>The other nodes are queried once in this many polls.</summary>
     private const int PollsPerSurvey = 5;
-
-    private const int ReadBytes = 4 << 20;
 
     /// <summary>
     /// Waits while the history is ahead of the clock, because a machine that has just booted sets its clock soon. If
@@ -37,17 +33,16 @@ internal static partial class ClockCheck
         TimeProvider time
     )
     {
-        // Unique ids rely on this wait: only a clock that has passed the ids can raise them.
-        var history = UnixTime.FromMicroseconds(options.UniqueIds ? LatestTimeIn(storage) : storage.Rows.Applied.Time);
-        var tolerance = options.MaxClockSkew;
+        var history = UnixTime.FromMicroseconds(storage.Rows.Applied.Time);
+        var isAccepted = AcceptedHistory.Covers(options, history, time.GetUtcNow());
         try
         {
-            for (var polls = 0; history - time.GetUtcNow() > tolerance; polls++)
+            for (var polls = 0; history - time.GetUtcNow() > options.MaxClockSkew; polls++)
             {
                 // The clock is right if the operator says so (--accept-history-time), or if a majority of the members
                 // has about the same time as this machine.
                 var isSurveyDue = polls % PollsPerSurvey == 0;
-                if (options.AcceptHistoryTime || (isSurveyDue && await MajorityAgreesAsync()))
+                if (isAccepted || (isSurveyDue && await MajorityAgreesAsync()))
                 {
                     LogHistoryAhead(
                         log,
@@ -60,12 +55,15 @@ internal static partial class ClockCheck
 
                 if (polls == 0)
                 {
-                    tolerance = options.UniqueIds ? -tolerance : tolerance;
                     LogWaitsForClock(
                         log,
                         options.Node,
                         Measures.FormatMoment(time.GetUtcNow()),
-                        Measures.FormatMoment(history)
+                        Measures.FormatMoment(history),
+                        options.AcceptHistoryTime
+                            ? "--accept-history-time was meant for an earlier start, so delete "
+                                + $"{AcceptedHistory.PathOf(options)} and start again"
+                            : "start with --accept-history-time"
                     );
                 }
 
@@ -87,46 +85,22 @@ internal static partial class ClockCheck
             ClockSurvey.AgreesAsync(NodeHost.ConsensusOptionsOf(options), storage.Newest, time, stop.Token);
     }
 
-    /// <summary>In a snapshot of a running node, only the log has the latest entries.</summary>
-    private static long LatestTimeIn(NodeStorage storage)
-    {
-        var (log, latest) = (storage.Log, storage.Rows.Applied.Time);
-        var next = Math.Max(log.FirstIndex, storage.Rows.Applied.Index + 1);
-        try
-        {
-            while (next <= log.LastIndex && log.Read(next, log.LastIndex, ReadBytes) is [_, ..] entries)
-            {
-                next += entries.Count;
-                foreach (var entry in entries.Where(one => one.Kind == LogEntryKind.Command && !one.Payload.IsEmpty))
-                {
-                    latest = Math.Max(latest, EntryCodec.ReadHeader(entry.Payload.Span).Time);
-                }
-            }
-        }
-        catch (ExpectationException)
-        {
-            // The node reports an unreadable entry when it has to apply it.
-        }
-
-        return latest;
-    }
-
     [LoggerMessage(
         6,
         LogLevel.Warning,
         "node {Node} is waiting to start: this machine's clock says {Now}, but its data has timestamps up to "
-            + "{History}. Set the clock. If it is right, a leader's clock was once ahead: start with "
-            + "--accept-history-time, and the node continues at once. If this is a disk snapshot, first run "
+            + "{History}. Set the clock. If it is right, a leader's clock was once ahead: "
+            + "{Remedy}, and the node continues at once. If this is a disk snapshot, first run "
             + "'raftctl recover' on it, or fencing tokens can repeat"
     )]
-    private static partial void LogWaitsForClock(ILogger log, string node, string now, string history);
+    private static partial void LogWaitsForClock(ILogger log, string node, string now, string history, string remedy);
 
     [LoggerMessage(
         7,
         LogLevel.Warning,
         "node {Node} is starting although its data has timestamps up to {History} and the clocks say {Now}: until "
             + "the clocks catch up, its changes get the time {History}, and neither history nor idempotency keys "
-            + "expire. If this is a disk snapshot, run 'raftctl recover' on it, even with --unique-ids"
+            + "expire. If this is a disk snapshot, run 'raftctl recover' on it"
     )]
     private static partial void LogHistoryAhead(ILogger log, string node, string history, string now);
 }

@@ -9,7 +9,7 @@ public static class OverdueLeases
     /// <summary>With more overdue leases than this, a range is searched by its rows instead.</summary>
     private const int MaxListed = 1024;
 
-    /// <summary>The <see cref="RowDeadlines"/> up to a time, of the rows that a transaction may read or write.</summary>
+    /// <summary>The <see cref="RowDeadlines"/> up to a time, of the rows that a transaction may touch.</summary>
     /// <param name="encoded">What <see cref="EntryCodec"/> encoded, enveloped or not.</param>
     public static HashSet<RowDeadline> MetBy(IRowReader view, ReadOnlySpan<byte> encoded, long time)
     {

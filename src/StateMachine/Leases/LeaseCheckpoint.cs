@@ -3,7 +3,8 @@ namespace RaftCluster.StateMachine.Leases;
 /// <summary>The time at which a lease ends unless it is renewed.</summary>
 /// <param name="Created">The revision that created the lease, whose id may be used again.</param>
 /// <param name="Ms">
-/// The time on the <see cref="LeaseClock"/>; 0 withdraws the saved deadline, and the mark in <see cref="RowDeadlines"/>.
+/// The time on the <see cref="LeaseClock"/>; 0 withdraws the saved deadline, and the lease's mark in
+/// <see cref="RowDeadlines"/>.
 /// </param>
 public readonly record struct LeaseDeadline(long Id, long Created, long Ms);
 

@@ -4,8 +4,8 @@ using RaftCluster.StateMachine.Leases;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <content>
-/// The class reads from <c>view</c>, a snapshot of the store in RocksDB. This part leaves out the rows that have expired
-/// but are not deleted yet, and their index entries.
+/// The class reads from <c>view</c>, a snapshot of the store in RocksDB. This part leaves out the rows that have
+/// expired but are not deleted yet, and their index entries.
 /// </content>
 internal sealed partial class RowReader
 {

@@ -180,7 +180,7 @@ internal sealed class SiteGaps(SiteContents source, SiteContents target, DateTim
         {
             var why =
                 $"{target.Name} has another lease with this id, which a client that moves there would renew: "
-                + "use --unique-ids";
+                + "replace one of the two with a new lease";
             yield return new(SiteGap.Note, FormattableString.Invariant($"lease/{id}"), why);
         }
 

@@ -12,6 +12,11 @@ internal abstract class RoutedWrite : ForwardedProposal
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Result> RunAsync(RequestContext request, Deadline deadline)
     {
+        if (SiteAttempts.IsRetry(request))
+        {
+            request.StartTiming();
+        }
+
         if (await FloorWait.RunAsync(request, deadline) is { } why)
         {
             return new Result.Rejected(FloorWait.Rejection(why));
@@ -26,7 +31,11 @@ internal abstract class RoutedWrite : ForwardedProposal
                 result = await LeaderChecks.RejectAsync(request, deadline) ?? await ProposeAsync(request, deadline);
             }
 
-            result ??= await ForwardAsync(request, deadline, tries, leads);
+            if (result is null)
+            {
+                request.StartTiming();
+                result = await ForwardAsync(request, deadline, tries, leads);
+            }
         }
 
         return result;

@@ -5,13 +5,13 @@ using RaftCluster.StateMachine.Leases;
 namespace RaftCluster.Node.Core.Leases;
 
 /// <content>
-/// The leases of rows whose TTL was never renewed. They end at their <see cref="RowDeadlines"/>, which are times of day,
-/// so the time without a leader counts too. The lease clock still counts them, and tells how much of that time is
+/// The leases of rows whose TTL was never renewed. They end at their <see cref="RowDeadlines"/>, which are times of
+/// day, so the time without a leader counts too. The lease clock still counts them, and tells how much of that time is
 /// proven. <see cref="OverdueRows"/> hides their rows meanwhile, so a deletion can wait until the clock is trusted.
 /// </content>
 public sealed partial class LeaseService
 {
-    /// <summary>A century, in microseconds. No outage matters to a later deadline, and a timer could not hold it.</summary>
+    /// <summary>A century, in microseconds. No outage matters to a later deadline.</summary>
     private const long MaxTimeLeft = 36_500 * TimeSpan.MicrosecondsPerDay;
 
     /// <summary>Before every other expiry time, so that a lease for which a write waits ends first.</summary>

@@ -33,10 +33,10 @@ internal sealed partial class Forwarder
         CopyCredentials(call, request);
         AddAttemptHeader(request, call);
 
-        // This header marks a client's retry. A replica of a placed table must see it, or it would add to a sum twice.
-        if (call.Request.Headers.TryGetValue(HeaderNames.IdempotencyRepeat, out var repeat))
+        // This header marks a retry. Without it, the leader or a replica could apply the write twice.
+        if (SiteAttempts.RepeatToForward(call) is { } repeat)
         {
-            request.Headers.TryAddWithoutValidation(HeaderNames.IdempotencyRepeat, (IEnumerable<string?>)repeat);
+            request.Headers.TryAddWithoutValidation(HeaderNames.IdempotencyRepeat, repeat);
         }
 
         if (call.Request.Headers.Accept is { Count: > 0 } accept)
