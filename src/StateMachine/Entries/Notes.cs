@@ -16,7 +16,7 @@ namespace RaftCluster.StateMachine;
 /// gaps           the revisions that restores have skipped: see <see cref="RevisionGaps"/>
 /// skipped-to     the end of such a gap, up to state version 10
 /// timelines      which leader made which revisions: see <see cref="Timelines"/>
-/// fork NAME      where a restored or recovered incarnation began, and the access that it inherited
+/// fork NAME      what a restore or a recovery leaves for a later one: the revisions that it has judged
 /// lease-clock    how far the leaders have counted the leases: see <see cref="LeaseCheckpoint"/>
 /// lease:ID       the deadline of a lease on that clock
 /// deadline …     a lease that was never renewed: see <see cref="RowDeadlines"/>

@@ -140,12 +140,11 @@ public sealed partial class RowStore : IStateMachine
     /// </exception>
     public static AppliedPosition Verify(string folder) => StoreCheckpoint.Verify(Path.GetFullPath(folder));
 
-    /// <summary>
-    /// Reads the oldest readable revision of a copy made by <see cref="Checkpoint"/>. The folder is only read.
-    /// </summary>
+    /// <summary>Reads the rows of a copy made by <see cref="Checkpoint"/>. The folder is only read.</summary>
     /// <param name="folder">The copy, which no store has open for use.</param>
     /// <exception cref="StorageException">As <see cref="PositionOf"/>.</exception>
-    public static long OldestRevisionOf(string folder) => StoreCheckpoint.FloorOf(Path.GetFullPath(folder));
+    public static T Inspect<T>(string folder, Func<IRowReader, T> read) =>
+        StoreCheckpoint.Read(Path.GetFullPath(folder), read);
 
     /// <inheritdoc/>
     /// <exception cref="StorageException">The disk failed; every later call fails the same way.</exception>

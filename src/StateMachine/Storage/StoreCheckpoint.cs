@@ -70,7 +70,10 @@ internal static class StoreCheckpoint
             database =>
             {
                 var (position, floor) = (StoreFormat.ReadPosition(database), StoreFormat.ReadFloor(database));
-                using var rows = new RowReader(new ReadView(database, position, floor, ClearedRanges.Read(database)));
+                using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.TimelineList]);
+                var timelines = note.Found ? Timelines.Decode(note.Bytes) : [];
+                var view = new ReadView(database, position, floor, ClearedRanges.Read(database), timelines);
+                using var rows = new RowReader(view);
                 return read(rows);
             }
         );
@@ -87,10 +90,6 @@ internal static class StoreCheckpoint
                 return StoreFormat.ReadPosition(database);
             }
         );
-
-    /// <summary>Reads a copy's oldest revision, without modifying the copy.</summary>
-    /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
-    public static long FloorOf(string folder) => Inspect(folder, StoreFormat.ReadFloor);
 
     /// <summary>Opens a copy read-only. The caller closes it with <c>Leave</c>, which releases its reference.</summary>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>

@@ -33,6 +33,13 @@ internal static class RecoverCommand
             Description =
                 "Continues even if leaderless tables that were created after a skipped entry would start empty.",
         };
+        var backups = new Option<string[]>("--backups")
+        {
+            Description =
+                "An archive or a backup to search for later revocations, beside the nodes' own archive. May be "
+                + "repeated.",
+            HelpName = "archive",
+        };
         var replaces = BackupCommand.ReplaceSiteOption();
         var command = new Command(
             "recover",
@@ -52,8 +59,10 @@ internal static class RecoverCommand
             accept,
             skip,
             empties,
+            backups,
             replaces,
         };
+        var archive = new ArchiveOptions(command, choosesFiles: false);
         command.SetAction(
             CommandContext.Action(
                 terminal,
@@ -72,6 +81,12 @@ internal static class RecoverCommand
                                     : []
                             ),
                             .. (string[])(context.Parsed.GetValue(empties) ? [empties.Name] : []),
+                            .. (string[])(
+                                context.Parsed.GetValue(backups) is [_, ..] places
+                                    ? [backups.Name, string.Join(',', places)]
+                                    : []
+                            ),
+                            .. archive.ToArguments(context.Parsed),
                             .. (string[])(context.Parsed.GetValue(replaces) ? [replaces.Name] : []),
                         ]
                     )

@@ -64,6 +64,10 @@ public sealed record LastStart
         init => InsecureFrom = value ? "CommandLine" : null;
     }
 
+    /// <summary>Where the node saved its scheduled backups; null for nowhere.</summary>
+    [JsonIgnore(Condition = IfUnset)]
+    public LastArchive? Archive { get; init; }
+
     internal bool Authenticates => AdminTokenFile is not null || TlsClientRequired;
 
     /// <summary>
@@ -92,6 +96,7 @@ public sealed record LastStart
             AdminTokenFile = options.JoinTokenFile is null ? FullPath(options.AdminTokenFile) : UnknownPath,
             Listen = options.Listen?.ToString(),
             Production = options.IsProduction,
+            Archive = ArchiveOf(options),
             Insecure = options.Insecure,
             HasInsecureOption = options.Insecure,
         };
@@ -131,15 +136,43 @@ public sealed record LastStart
         {
             yield return "tokens (--admin-token-file)";
         }
-        else if (TlsClientRequired && !next.Authenticates)
+        else if (TlsClientRequired && !(TlsClientCa is UnknownPath ? next.TlsClientRequired : next.Authenticates))
         {
+            // Tokens may replace the certificates, but not at the first start on restored data, which easily forgets them.
             yield return "--tls-client-required";
         }
     }
+
+    private static LastArchive? ArchiveOf(NodeOptions options) =>
+        options switch
+        {
+            { BackupUrl: { } url, S3: { } s3 } => new LastArchive(url.ToString())
+            {
+                S3Endpoint = s3.Endpoint?.ToString(),
+                S3Region = s3.Region,
+                S3Credentials = s3.IsAmbient ? s3.Credentials : FullPath(s3.Credentials),
+                S3Addressing = s3.IsBucketInHost ? "host" : "path",
+            },
+            { BackupFolder: { } folder } => new LastArchive(FullPath(folder)!),
+            _ => null,
+        };
 
     // An empty path is an error that the option reader reports.
     private static string? FullPath(string? path) =>
         string.IsNullOrWhiteSpace(path) || path.Contains('\0', StringComparison.Ordinal)
             ? path
             : Path.GetFullPath(path);
+}
+
+/// <summary>An archive, with the options that reach it. A recovery looks there for later revocations.</summary>
+/// <param name="Location">The directory, or the bucket's URL.</param>
+public sealed record LastArchive(string Location)
+{
+    public string? S3Endpoint { get; init; }
+
+    public string? S3Region { get; init; }
+
+    public string? S3Credentials { get; init; }
+
+    public string? S3Addressing { get; init; }
 }

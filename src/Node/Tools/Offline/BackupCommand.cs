@@ -30,7 +30,8 @@ internal static class BackupCommand
                      them, and compares position and state hash with what the files say; --quick verifies only the checksums
                      --all first verifies the checksums of every file of an archive, also of those that a restore skips
           restore    verifies and restores into a new data directory, for the first node of a new cluster
-                     with a new id and the next epoch; it repeats the revocations in later backups of the same place
+                     with a new id and the next epoch; it disables the tokens, roles and issuers that the later
+                     backups in the same place show as changed or gone
 
         rows prints the rows of leaderless tables, for 'raftctl backup load'. --rows-later leaves those of sharded
         tables out of a restore.
@@ -129,13 +130,22 @@ internal static class BackupCommand
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
-            code = ExitCode.Disk;
+            code = IsDiskFull(failed) ? ExitCode.DiskFull : ExitCode.Disk;
             message = failed.Message;
+        }
+
+        if (code == ExitCode.DiskFull)
+        {
+            message = $"{message.TrimEnd('.')}. Free space on that disk or use a larger one, and run the command again";
         }
 
         error.WriteLine($"raftcluster-node: {OneLine.Of(message)}");
         return code;
     }
+
+    public static bool IsDiskFull(Exception failure) =>
+        failure is StorageException { Fault: StorageFault.DiskFull } or DiskException { IsFull: true }
+        || (failure is IOException && DiskErrors.FaultOf(failure.HResult) == StorageFault.DiskFull);
 
     /// <summary>Prints a line every few seconds, so that a long restore is seen to advance, also in a log.</summary>
     private static ITimer StartProgress(BackupChain chain, TextWriter error) =>
@@ -264,7 +274,7 @@ internal static class BackupCommand
         else
         {
             report.PrintText(output);
-            restored!.Access?.Print(output);
+            restored!.Access.Print(output);
         }
 
         return ExitCode.Ok;

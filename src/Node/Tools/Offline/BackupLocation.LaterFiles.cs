@@ -13,37 +13,45 @@ internal sealed partial class BackupLocation
     /// <summary>The files of an archive that were listed last. They include all that follow the target.</summary>
     private IReadOnlyList<ArchivedFile> _listed = [];
 
-    /// <summary>Whether a listing of later backups has failed.</summary>
+    /// <summary>Whether some backups could not be listed or identified.</summary>
     public bool LacksLaterFiles { get; private set; }
 
     /// <summary>
-    /// The backups that may follow a restore's target, of any incarnation: those of the archive or the named files,
-    /// and those beside them. Call it within <see cref="ReadChainAsync"/>, whose listing it reuses.
+    /// The backups that may be later than some rows, of any incarnation: those of the archive or the named files, and
+    /// those beside them.
     /// </summary>
-    public async Task<List<LaterFile>> LaterFilesAsync(BackupHeader restored)
+    /// <param name="needsOlder">
+    /// Whether the listing of <see cref="ReadChainAsync"/> is too short. Old files may have writes that a rollback lost.
+    /// </param>
+    public async Task<List<LaterFile>> LaterFilesAsync(Incarnation own, bool needsOlder)
     {
         if (_store is null)
         {
             var named = _arguments.Positional.ConvertAll(Path.GetFullPath);
             var folders = named.ConvertAll(path => Path.GetDirectoryName(path)!);
-            return LaterFile.Among(InputsOf(named.Union(FilesIn(folders).Where(IsFinished))), restored, Warn);
+            return ByHeaders(InputsOf(named.Union(FilesIn(folders).Where(IsFinished))), own);
         }
 
-        var own = BackupOwner.Of(restored).History;
-        var files = _singleFileUrl is null ? _listed : await FilesOfAsync(own);
+        var files = needsOlder || _listed is [] || _history is not null ? await AllFilesAsync(own.History) : _listed;
         var savedByHand = _store is S3Store bucket
             ? await LooseObjectsAsync(bucket)
             : InputsOf(FilesIn([Path.TrimEndingDirectorySeparator(_store.Location)]).Where(IsSavedByHand));
 
         // Only a header tells a branch from another cluster with the same history name.
-        var others = (await OtherHistoriesAsync(own)).ToLookup(file =>
-            file.History == own || HistoryIds.IsBranch(file.HistoryId)
-        );
+        var isInDoubt = files
+            .Where(file => ArchivedFile.IsHistoryName(file.History))
+            .ToLookup(file =>
+                HistoryIds.IsBranch(file.HistoryId)
+                || (
+                    file.History == own.History
+                    && file.HistoryId is { } id
+                    && id != (own.HistoryId ?? own.Owner.ClusterId)
+                )
+            );
         return
         [
-            .. from file in LaterFile.Listed(files.Concat(others[false]), InputOf)
-            select file.History == own ? file with { Branch = restored.Branch } : file,
-            .. LaterFile.Among(savedByHand.Concat(others[true].Select(InputOf)), restored, Warn),
+            .. LaterFile.Listed(isInDoubt[false], InputOf),
+            .. ByHeaders(savedByHand.Concat(isInDoubt[true].Select(InputOf)), own),
         ];
 
         static bool IsFinished(string path) => Path.GetExtension(path) != BackupFormat.Unfinished;
@@ -51,6 +59,33 @@ internal sealed partial class BackupLocation
         // The listing has the files that are named as a node names them. Any other name may be an operator's.
         static bool IsSavedByHand(string path) =>
             ArchivedFile.Parse(path, history: "", bytes: 0) is null && IsFinished(path);
+    }
+
+    /// <summary>Finds the backups among files that no listing describes.</summary>
+    private List<LaterFile> ByHeaders(IEnumerable<BackupInput> inputs, Incarnation own)
+    {
+        List<LaterFile> found = [];
+        List<string> errors = [];
+        foreach (var input in inputs)
+        {
+            try
+            {
+                var header = input.ReadHeader();
+                found.AddRange(own.IsNamesake(header) ? [] : [LaterFile.Of(input, header)]);
+            }
+            catch (Exception failed) when (failed is BackupException or IOException or UnauthorizedAccessException)
+            {
+                errors.AddRange(LaterFile.HasSuffix(input.Name) ? [failed.Message] : []);
+            }
+        }
+
+        if (errors is [var first, ..])
+        {
+            LacksLaterFiles = true;
+            Warn($"{errors.Count} files beside the backup can't be searched for later revocations, such as: {first}");
+        }
+
+        return found;
     }
 
     /// <summary>
@@ -111,48 +146,29 @@ internal sealed partial class BackupLocation
         }
     }
 
-    // Credentials that may only read one file suffice to restore it.
-    private async Task<IEnumerable<ArchivedFile>> FilesOfAsync(string history)
-    {
-        try
-        {
-            return (await ListAsync(history, start: null)).SelectMany(one => one.Files);
-        }
-        catch (S3RejectedException failed)
-        {
-            LacksLaterFiles = true;
-            Warn($"REVOKED TOKENS MAY WORK AGAIN: the later backups can't be listed: {failed.Message}");
-            return [];
-        }
-    }
-
-    private async Task<List<ArchivedFile>> OtherHistoriesAsync(string own)
+    /// <summary>Lists the files of all incarnations, or else as many as the credentials allow.</summary>
+    private async Task<IReadOnlyList<ArchivedFile>> AllFilesAsync(string own)
     {
         // The user may have named the subdirectory of one history.
         using var parent =
             _store is FolderStore && Path.GetFileName(Path.TrimEndingDirectorySeparator(_store.Location)) == own
                 ? new FolderStore(Path.GetFullPath(Path.Combine(_store.Location, "..")), _identities)
                 : null;
-        var isHistoryChosen = _history is not null || _singleFileUrl is not null || parent is not null;
-        if (!isHistoryChosen)
-        {
-            // Then the archive has only one, or the restore would have failed.
-            return [];
-        }
+        return await TryListAsync(parent ?? _store!, history: null) ?? await TryListAsync(_store!, own) ?? _listed;
 
-        try
+        async Task<IReadOnlyList<ArchivedFile>?> TryListAsync(IBackupStore store, string? history)
         {
-            var all = (parent ?? _store!).ListAsync(history: null, start: null, default);
-            var listed = _listed.Select(file => file.HistoryId).Append(null).ToHashSet();
-            return await all.Where(file => file.History != own || !listed.Contains(file.HistoryId))
-                .Where(file => ArchivedFile.IsHistoryName(file.History))
-                .ToListAsync();
-        }
-        catch (Exception failed) when (failed is BackupException or S3RejectedException or UnauthorizedAccessException)
-        {
-            LacksLaterFiles = true;
-            Warn($"REVOKED TOKENS MAY WORK AGAIN: the cluster's other incarnations can't be listed: {failed.Message}");
-            return [];
+            try
+            {
+                return await store.ListAsync(history, start: null, default).ToListAsync();
+            }
+            catch (Exception failed) when (LaterFile.IsFaultOfFile(failed))
+            {
+                LacksLaterFiles = true;
+                var what = history is null ? "the cluster's other incarnations" : "the later backups";
+                Warn($"REVOKED TOKENS MAY WORK AGAIN: {what} can't be listed: {failed.Message}");
+                return null;
+            }
         }
     }
 }

@@ -38,8 +38,9 @@ internal sealed partial class BackupLocation : IDisposable
 
     /// <summary>Reads the keys and the credentials that the arguments name.</summary>
     /// <param name="error">Gets the progress of a long listing, and failures that the command outlasts.</param>
+    /// <param name="waitsOutOutages">Whether a failed request to a bucket is repeated for minutes.</param>
     /// <exception cref="BackupException">An argument, or a file that it names, is invalid.</exception>
-    public BackupLocation(OfflineArguments arguments, TextWriter error)
+    public BackupLocation(OfflineArguments arguments, TextWriter error, bool waitsOutOutages = true)
     {
         _error = error;
         _arguments = arguments;
@@ -85,7 +86,7 @@ internal sealed partial class BackupLocation : IDisposable
             url,
             new S3Connection(options, TimeProvider.System, NullLogger.Instance)
             {
-                AlwaysWaitsOutOutages = true,
+                AlwaysWaitsOutOutages = waitsOutOutages,
                 OnOutage = Warn,
             }
         );
@@ -202,7 +203,7 @@ internal sealed partial class BackupLocation : IDisposable
 
     public void Dispose() => _store?.Dispose();
 
-    private static bool IsUrl(string word) => word.Contains("://", StringComparison.Ordinal);
+    public static bool IsUrl(string word) => word.Contains("://", StringComparison.Ordinal);
 
     private static BackupException UsageError(string message) => new(message, ExitCode.Usage);
 

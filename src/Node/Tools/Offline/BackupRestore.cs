@@ -106,43 +106,12 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var tables = RestoredReplicas.Gather(chain, rowsFolder, position.Revision);
         MoveLeaderlessRowsForImport(rowsFolder, folder.Path);
 
-        // 3. Repeat the revocations that came after the target, and keep the authentication that was turned on since.
-        var parent = LaterFile.IncarnationOf(last);
-        var access = RestoredAccess.Of(rowsFolder, chain);
-        var protection = last;
-        var needsLater = access is not null || !last.RequiresTokens;
-        var later = needsLater ? await LaterBackups.ListAsync(position, access, chain, location, Cluster) : [];
-        foreach (var (name, files) in later)
-        {
-            if (access is not null)
-            {
-                new LaterBackups(access, name, files, Path.Combine(folder.Path, "later"), location.Warn).Read();
-            }
-
-            // An ancestor may have had authentication that was turned off in the restored incarnation.
-            var recent = files.FindAll(file => file.Epoch >= last.Epoch);
-            if (!last.RequiresTokens && LaterBackups.NewestHeader(recent, location.Warn) is { } newest)
-            {
-                protection = protection with
-                {
-                    RequiresTokens = protection.RequiresTokens || newest.RequiresTokens,
-                    RequiresClientCertificates =
-                        protection.RequiresClientCertificates || newest.RequiresClientCertificates,
-                };
-            }
-        }
-
-        access?.MayMissRevocations |= location.LacksLaterFiles;
+        // 3. Disable the access that has changed after the target, and keep the protection that was turned on since.
+        var access = await JudgeAccessAsync(chain, location, rowsFolder, Path.Combine(folder.Path, "later"));
+        var identity = NewIdentity(last, access.Newest);
         var now = TimeProvider.System.GetUtcNow();
         var raisedTo = SkipRevisions(rowsFolder, last, now);
-        access?.Store();
-        var identity = NewIdentity(protection);
-        var historyId = last.HistoryId == last.ClusterId ? null : last.HistoryId;
-        var fork = new Fork(parent, position.Revision, access?.Known ?? [], historyId)
-        {
-            Timelines = Branch.Of(chain.Timelines.Values).RecordUpTo(position.Revision),
-        };
-        RecordFork(rowsFolder, identity, fork, access);
+        Store(rowsFolder, access);
 
         // 4. Delete the rows that have expired since the backup. "start" is the position of the rows after that.
         var start = RestoredDeadlines.Count(rowsFolder, chain, position, now);
@@ -176,10 +145,24 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         return target;
     }
 
-    private static void RecordFork(string folder, NodeIdentity identity, Fork fork, RestoredAccess? access)
+    private async Task<RestoredAccess> JudgeAccessAsync(
+        BackupChain chain,
+        BackupLocation location,
+        string rows,
+        string scratch
+    )
+    {
+        // The rows are certain to list all timelines only up to their full backup.
+        var (own, full) = (Incarnation.Of(chain.Last), chain.Backups[0].Header);
+        using var later = new LaterBackups(rows, own, full.Revision, chain.Timelines.Values, scratch, location.Warn);
+        await later.ReadAsync(location, after: chain.Last.CreatedAt, Cluster);
+        return later.Access;
+    }
+
+    private static void Store(string folder, RestoredAccess access)
     {
         using var rows = RowStore.Open(folder);
-        foreach (var entry in Lineage.Record(Recovery.IncarnationOf(identity), fork, access?.Inherited ?? []))
+        foreach (var entry in access.Entries())
         {
             RevisionRaise.Apply(rows, entry);
         }
@@ -242,7 +225,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     }
 
     /// <summary>The identity of the only member of a new cluster, in the epoch after the backup's.</summary>
-    private NodeIdentity NewIdentity(BackupHeader backup) =>
+    /// <param name="newest">The newest later backup; null for none.</param>
+    private NodeIdentity NewIdentity(BackupHeader backup, BackupHeader? newest) =>
         new()
         {
             Format = NodeIdentity.CurrentFormat,
@@ -253,18 +237,12 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             Http = Http,
             Peer = Peer,
             Members = [$"{Node}={Http}/{Peer}"],
-            LastStart = ProtectionOf(backup),
+            LastStart = RestoredAccess.Protect(ProtectionOf(backup), newest),
         };
 
     /// <summary>The restored data needs the protection that it had, and TLS if its new address says so.</summary>
     private LastStart ProtectionOf(BackupHeader backup) =>
-        (backup.RequiresClientCertificates ? new LastStart().WithTls() : LastStart.At(new Uri(Http))) with
-        {
-            TlsClientCa = backup.RequiresClientCertificates ? LastStart.UnknownPath : null,
-            TlsClientRequired = backup.RequiresClientCertificates,
-            AdminTokenFile = backup.RequiresTokens ? LastStart.UnknownPath : null,
-            Production = backup.Production,
-        };
+        RestoredAccess.Protect(LastStart.At(new Uri(Http)) with { Production = backup.Production }, backup);
 
     private static void WriteAuditDetails(Utf8JsonWriter json, Restored restored)
     {
@@ -298,8 +276,7 @@ internal sealed record Restored(AppliedPosition Position, NodeIdentity Identity,
 
     public long Subscriptions { get; init; }
 
-    /// <summary>The access that was taken away; null if the restored rows have no tokens, roles or issuers.</summary>
-    public RestoredAccess? Access { get; init; }
+    public required RestoredAccess Access { get; init; }
 
     public IReadOnlyList<RestoredTable> Leaderless { get; init; } = [];
 

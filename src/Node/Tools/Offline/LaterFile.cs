@@ -7,56 +7,63 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
 
-/// <summary>A backup that may have changes which came after a restore's target.</summary>
-/// <param name="History">Its history: <c>CLUSTER-CLUSTERID-eEPOCH</c>.</param>
+/// <summary>The cluster whose rows are restored or recovered, as the headers of its backups name it.</summary>
+/// <param name="HistoryId">Null if it is not known.</param>
+/// <param name="FirstWriteTime">0 if it is not known.</param>
+internal sealed record Incarnation(BackupOwner Owner, string? HistoryId, string? Branch = null, long FirstWriteTime = 0)
+{
+    public string History => Owner.History;
+
+    public static Incarnation Of(BackupHeader header) =>
+        new(BackupOwner.Of(header), header.HistoryId, header.Branch, header.FirstWriteTime);
+
+    /// <summary>Whether a backup has the same name only because a cluster has started again on empty disks.</summary>
+    public bool IsNamesake(BackupHeader other) =>
+        BackupOwner.Of(other).History == History
+        && (
+            (HistoryId ?? other.HistoryId) != (other.HistoryId ?? HistoryId)
+            || (FirstWriteTime != other.FirstWriteTime && FirstWriteTime != 0 && other.FirstWriteTime != 0)
+        );
+}
+
+/// <summary>A backup that may have changes which the restored rows lack.</summary>
+/// <param name="History">Its incarnation: <c>CLUSTER-CLUSTERID-eEPOCH</c>.</param>
 /// <param name="Since">The revision that it builds on; null for a full backup.</param>
+/// <param name="Timelines">Those that lead up to its revision. Asking for them may read a header.</param>
 internal sealed record LaterFile(
     BackupInput Input,
     string History,
     long? Since,
     long Revision,
-    DateTimeOffset CreatedAt
+    DateTimeOffset CreatedAt,
+    Lazy<Timelines> Timelines
 )
 {
-    /// <summary>
-    /// The random id that tells apart clusters with one <see cref="History"/>; null if it is not known.
-    /// </summary>
-    public string? HistoryId
-    {
-        get;
-        init => field = value is null || History.Contains(value, StringComparison.Ordinal) ? null : value;
-    }
-
     /// <inheritdoc cref="BackupHeader.Branch"/>
     public string? Branch { get; init; }
-
-    /// <summary>
-    /// The timelines of its branch. The files that continue one full backup share those of the newest, so that few
-    /// headers are read.
-    /// </summary>
-    public required Lazy<Timelines> Timelines { get; init; }
 
     /// <summary>The time of its last log entry; null unless its header was read.</summary>
     public long? HistoryTime { get; init; }
 
-    /// <summary>A cluster that has started again on old copies of its disks is another incarnation.</summary>
-    public string Incarnation => NameOf(History, Branch);
-
     public string Cluster => History[..History.LastIndexOf('-', History.LastIndexOf('-') - 1)];
 
-    public int Epoch => EpochOf(History);
+    public int Epoch => int.TryParse(History.Split('e')[^1], CultureInfo.InvariantCulture, out var epoch) ? epoch : 0;
 
-    public static string IncarnationOf(BackupHeader header) => NameOf(BackupOwner.Of(header).History, header.Branch);
+    public Reach ReachWith(Timelines timelines) => new(History, Branch, timelines);
 
-    /// <summary>The name of an incarnation without its branch.</summary>
-    public static string HistoryOf(string incarnation) =>
-        ArchivedFile.IsHistoryName(incarnation)
-        || incarnation.LastIndexOf("-branch-", StringComparison.Ordinal) is not (> 0 and var end)
-            ? incarnation
-            : incarnation[..end];
-
-    public static int EpochOf(string incarnation) =>
-        int.TryParse(HistoryOf(incarnation).Split('e')[^1], CultureInfo.InvariantCulture, out var epoch) ? epoch : 0;
+    public static LaterFile Of(BackupInput input, BackupHeader header) =>
+        new(
+            input,
+            BackupOwner.Of(header).History,
+            header.Since,
+            header.Revision,
+            header.CreatedAt,
+            new(header.Timelines)
+        )
+        {
+            Branch = header.Branch,
+            HistoryTime = header.Time,
+        };
 
     /// <summary>Describes the files of a listing by their names.</summary>
     public static IEnumerable<LaterFile> Listed(
@@ -66,59 +73,22 @@ internal sealed record LaterFile(
     {
         foreach (var ofNode in files.GroupBy(file => (file.History, file.HistoryId, file.Prefix)))
         {
-            // A node that was started on an old copy of its disk begins again with a full backup.
+            // A node that was started on an old copy of its disk begins again with a full backup. So of the thousands
+            // of files between two full backups, the newest one's header serves for all that it reaches back to.
             Lazy<Timelines>? ofRun = null;
             foreach (var file in ofNode.OrderByDescending(file => (file.CreatedAt, !file.IsFull)))
             {
                 var input = inputOf(file);
-                var timelines = (file.IsFull ? null : ofRun) ?? new(() => TimelinesOf(input));
-                ofRun = file.IsFull ? null : timelines;
-                yield return new(input, file.History, file.Since, file.Revision, file.CreatedAt)
+                var newest = (file.IsFull ? null : ofRun) ?? new(() => TimelinesOf(input));
+                ofRun = file.IsFull ? null : newest;
+                var timelines = new Lazy<Timelines>(() =>
                 {
-                    HistoryId = file.HistoryId,
-                    Timelines = timelines,
-                };
+                    var serves = newest.Value.Listed.IsEmpty || newest.Value.At(file.Revision).Timeline != 0;
+                    return (serves ? newest.Value : TimelinesOf(input)) with { Revision = file.Revision };
+                });
+                yield return new(input, file.History, file.Since, file.Revision, file.CreatedAt, timelines);
             }
         }
-    }
-
-    /// <summary>Finds them by their headers, among files that no listing describes.</summary>
-    public static List<LaterFile> Among(IEnumerable<BackupInput> inputs, BackupHeader restored, Action<string> warn)
-    {
-        List<LaterFile> found = [];
-        List<string> errors = [];
-        foreach (var input in inputs)
-        {
-            try
-            {
-                var header = input.ReadHeader();
-                if (!IsNamesake(header, restored))
-                {
-                    var history = BackupOwner.Of(header).History;
-                    found.Add(
-                        new LaterFile(input, history, header.Since, header.Revision, header.CreatedAt)
-                        {
-                            HistoryId = header.HistoryId,
-                            Branch = header.Branch,
-                            HistoryTime = header.Time,
-                            Timelines = new(header.Timelines),
-                        }
-                    );
-                }
-            }
-            catch (Exception failed)
-                when (failed is BackupException or S3RejectedException or IOException or UnauthorizedAccessException)
-            {
-                errors.AddRange(HasSuffix(input.Name) ? [failed.Message] : []);
-            }
-        }
-
-        if (errors is [var first, ..])
-        {
-            warn($"{errors.Count} files beside the backup can't be searched for later revocations, such as: {first}");
-        }
-
-        return found;
     }
 
     public static bool HasSuffix(string path) =>
@@ -145,15 +115,4 @@ internal sealed record LaterFile(
             return new([], Revision: 0);
         }
     }
-
-    private static string NameOf(string history, string? branch) =>
-        branch is null ? history : $"{history}-{HistoryIds.OfBranch(branch)}";
-
-    // A cluster that has started again on empty disks has the same id. An early header may lack the other two marks.
-    private static bool IsNamesake(BackupHeader one, BackupHeader other) =>
-        (one.ClusterId, one.Epoch) == (other.ClusterId, other.Epoch)
-        && (
-            (one.HistoryId ?? other.HistoryId) != (other.HistoryId ?? one.HistoryId)
-            || (one.FirstWriteTime != other.FirstWriteTime && one.FirstWriteTime != 0 && other.FirstWriteTime != 0)
-        );
 }

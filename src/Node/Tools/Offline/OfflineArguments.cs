@@ -28,6 +28,17 @@ internal sealed class OfflineArguments
 
     public bool Has(string name) => _switches.Contains(name);
 
+    /// <summary>The same options with one other positional argument.</summary>
+    /// <param name="defaults">The values of options that were not given; null for none.</param>
+    public OfflineArguments For(string positional, params (string Name, string? Value)[] defaults)
+    {
+        var copy = new OfflineArguments { Positional = { positional } };
+        copy._options.AddRange(_options);
+        copy._options.AddRange(from one in defaults where one.Value is not null select (one.Name, one.Value!));
+        copy._switches.UnionWith(_switches);
+        return copy;
+    }
+
     /// <summary>Parses arguments.</summary>
     /// <param name="options">The options that take a value.</param>
     /// <param name="switches">Those that take none.</param>

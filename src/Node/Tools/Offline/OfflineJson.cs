@@ -15,8 +15,7 @@ namespace RaftCluster.Node.Tools.Offline;
 [JsonSerializable(typeof(RestoreOutput))]
 [JsonSerializable(typeof(RecoverOutput))]
 [JsonSerializable(typeof(RecoveryNote))]
-[JsonSerializable(typeof(Fork))]
-[JsonSerializable(typeof(InheritedAccess))]
+[JsonSerializable(typeof(Dictionary<string, long>))]
 internal sealed partial class OfflineJson : JsonSerializerContext
 {
     /// <summary>Serializes a record, without needless escapes in its strings.</summary>

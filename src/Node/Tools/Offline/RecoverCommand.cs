@@ -20,7 +20,8 @@ internal static class RecoverCommand
         raftcluster-node recover: turns a surviving data directory into a one-member cluster after permanent quorum loss
 
         Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss]
-                   [--skip-entry N[,N …]] [--accept-empty-tables] [--replace-site] [--json]
+                   [--skip-entry N[,N …]] [--accept-empty-tables] [--backups BACKUPS[,BACKUPS …]]
+                   [--replace-site] [--json]
 
         Without --i-accept-data-loss it shows what each surviving data directory holds, and changes nothing.
         With it, the directory with the newest log becomes the only member of a new cluster, in the next epoch.
@@ -31,6 +32,8 @@ internal static class RecoverCommand
         Its revisions remain, but are empty. N:COUNT specifies how many it had, if the later entries don't show that.
         --accept-empty-tables continues even if leaderless tables that were created after that entry would start empty.
         The new cluster keeps the history, and continues above all revisions of the old one. Overdue rows are deleted.
+        Tokens, roles and issuers are disabled if the nodes' archive or another directory shows them as changed or gone.
+        --backups names more archives or files for that. It takes --identity, --insecure and the --s3- options of 'backup'.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
         Exit codes: 0 shown or done, 2 usage, 3 the directories can't be used, 5 disk error, 6 disk full.
         """;
@@ -39,8 +42,8 @@ internal static class RecoverCommand
     {
         var arguments = OfflineArguments.Read(
             words,
-            options: ["--data", Skip],
-            switches: [Accept, AcceptEmpty, "--json", SiteReplacement.Option],
+            options: ["--data", Skip, .. RecoveredAccess.Options],
+            switches: [Accept, AcceptEmpty, "--json", "--insecure", SiteReplacement.Option],
             out var problem
         );
         if (arguments.Help)
@@ -73,10 +76,7 @@ internal static class RecoverCommand
             return Task.FromResult(ExitCode.Usage);
         }
 
-        return BackupCommand.ReportErrorsAsync(
-            error,
-            () => Task.FromResult(Run(folders, skips, arguments, output, error))
-        );
+        return BackupCommand.ReportErrorsAsync(error, () => RecoverAsync(folders, skips, arguments, output, error));
     }
 
     /// <returns>A usage error, or null.</returns>
@@ -106,7 +106,7 @@ internal static class RecoverCommand
         return null;
     }
 
-    private static int Run(
+    private static async Task<int> RecoverAsync(
         string[] folders,
         Dictionary<long, long?> skips,
         OfflineArguments arguments,
@@ -114,9 +114,8 @@ internal static class RecoverCommand
         TextWriter error
     )
     {
-        using var recovery = new Recovery([
-            .. folders.Select(folder => SurvivingFolder.Read(folder, skips.Keys.ToHashSet())),
-        ])
+        var named = Array.ConvertAll(folders, folder => SurvivingFolder.Read(folder, skips.Keys.ToHashSet()));
+        using var recovery = new Recovery([.. named])
         {
             Skips = skips,
             ReplacesSite = arguments.Has(SiteReplacement.Option),
@@ -162,12 +161,14 @@ internal static class RecoverCommand
             error.WriteLine($"raftcluster-node: WARNING: {warning}");
         }
 
+        recovery.Access = await RecoveredAccess.FindAsync(recovery, named, arguments, error);
         if (!acceptsDataLoss)
         {
             // This is a dry run, which only shows what the recovery would do.
             WriteJsonIfRequested(output, asJson, recovery, done: false);
             if (!asJson)
             {
+                recovery.Access.Print(output);
                 PrintDryRunWarning(output, recovery.Newest!);
             }
 
@@ -198,6 +199,7 @@ internal static class RecoverCommand
         if (!asJson)
         {
             PrintDone(output, recovery, identity!);
+            recovery.Access.Print(output);
         }
 
         return ExitCode.Ok;
@@ -299,7 +301,8 @@ internal static class RecoverCommand
                 recovery.RaisedTo,
                 RecoveryReport.Describe(recovery),
                 recovery.Site,
-                recovery.Trial?.Skipped ?? []
+                recovery.Trial?.Skipped ?? [],
+                recovery.Access?.Describe()
             );
             output.WriteLine(OfflineJson.Format(report, OfflineJson.Default.RecoverOutput));
         }

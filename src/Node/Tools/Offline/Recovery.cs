@@ -6,7 +6,6 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Auditing;
-using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Leaderless;
 using RaftCluster.Node.Migrations;
 using RaftCluster.Node.Platform.Configuration;
@@ -62,6 +61,9 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
     /// <summary>The leaderless rows of all folders; null unless <see cref="Rehearse"/> has succeeded.</summary>
     public ReplicaMerge? Replicas { get; private set; }
+
+    /// <summary>What the later files show of the access. It must be set before <see cref="Run"/>.</summary>
+    public RestoredAccess? Access { get; set; }
 
     public ImmutableArray<SurvivingFolder> Folders => folders;
 
@@ -173,7 +175,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
     }
 
     /// <summary>A history's id is its cluster id XOR the random number that the cluster drew at its creation.</summary>
-    private static ulong HistoryIdOf(SurvivingFolder folder) => IdOf(folder.Identity!) ^ (folder.Members?.Nonce ?? 0);
+    public static ulong HistoryIdOf(SurvivingFolder folder) => IdOf(folder.Identity!) ^ (folder.Members?.Nonce ?? 0);
 
     /// <summary>Whether a folder once belonged to the cluster of another. Each attempt adds an epoch.</summary>
     private bool WasRecoveredFromOthers(SurvivingFolder folder) =>
@@ -276,7 +278,10 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             Peer = self.Peer.ToString(),
             Members = [Addresses.Format(self)],
             Replica = false,
-            LastStart = before.LastStart ?? AuditedStarts.Last(self, Path.Combine(chosen.Path, AuditLog.FileName)),
+            LastStart = RestoredAccess.Protect(
+                before.LastStart ?? AuditedStarts.Last(self, Path.Combine(chosen.Path, AuditLog.FileName)),
+                Access!.Newest
+            ),
         };
         var originalsFolder = SaveOriginals(chosen, identity.Epoch);
         SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), DescribeAsJson(chosen, identity, now));
@@ -373,8 +378,6 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         await using var storage = await OpenAsync(chosen, identity);
         RowReplay.Apply(storage.Rows, storage.Log, storage.Log.LastIndex);
 
-        var lineage = LineageOf(storage.Rows, trial, chosen, identity);
-
         // Losing writes must not bring back a revoked token. An entry before those changes would hide them from a
         // recovery that is repeated after a crash, so they share the entry that skips revisions.
         var (raisedTo, skip) = RevisionRaise.Skip(storage.Rows, trial.Unchanged, storage.Rows.Applied, now);
@@ -384,7 +387,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             storage.Rows.OnAccessChangesRepeated();
         }
 
-        foreach (var entry in lineage)
+        foreach (var entry in Access!.Entries())
         {
             await RevisionRaise.AppendAsync(storage.Rows, storage.Log, entry);
         }
@@ -392,27 +395,6 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
         await RestoredDeadlines.CountAsync(storage.Rows, storage.Log, identity.Epoch, now);
         return raisedTo;
     }
-
-    private static IEnumerable<byte[][]> LineageOf(
-        RowStore rows,
-        RecoveryTrial trial,
-        SurvivingFolder chosen,
-        NodeIdentity identity
-    )
-    {
-        using var view = rows.Read();
-        var parent = IncarnationOf(chosen.Identity!);
-        var historyId = chosen.Members?.Nonce > 0 ? $"{HistoryIdOf(chosen):x16}" : null;
-        var fork = new Fork(parent, trial.BeforeSkips, Known: new() { [parent] = view.Position.Revision }, historyId)
-        {
-            Timelines = Branch.Of(view.Timelines).RecordUpTo(trial.BeforeSkips),
-        };
-        return Lineage.Record(IncarnationOf(identity), fork, InheritedAccess.Of(view, fork));
-    }
-
-    /// <summary>The name under which its cluster's backups are kept.</summary>
-    public static string IncarnationOf(NodeIdentity identity) =>
-        new BackupOwner(identity.Cluster, identity.ClusterId, identity.Epoch, identity.Node).History;
 
     /// <summary>Builds a member from addresses that were already validated.</summary>
     public static Member MemberAt(string node, string http, string peer)

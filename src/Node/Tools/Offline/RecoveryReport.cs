@@ -131,7 +131,8 @@ internal sealed record RecoverOutput(
     long? RaisedTo,
     FolderOutput[] Folders,
     RestoredSite? Site,
-    List<SkippedEntry> Skipped
+    List<SkippedEntry> Skipped,
+    AccessOutput? Access
 );
 
 /// <summary>The file <c>recovery.json</c>, which tells operators later what a recovery found and chose.</summary>

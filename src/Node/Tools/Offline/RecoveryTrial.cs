@@ -47,6 +47,9 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
     /// <summary>The folder for the replicas of the leaderless tables.</summary>
     public string Replicas => Path.Combine(_scratch, "replicas");
 
+    /// <summary>The folder in which a later backup may be unpacked.</summary>
+    public string LaterRows => Path.Combine(_scratch, "later");
+
     /// <summary>The folders of rows with which it began; none if the log had everything.</summary>
     public List<string> BeganWith { get; } = [];
 
@@ -132,6 +135,21 @@ internal sealed partial class RecoveryTrial(List<SurvivingFolder> sources, IRead
         }
 
         return null;
+    }
+
+    /// <summary>A folder with the rows after the last entry and after <see cref="LostAccessChanges"/>.</summary>
+    public string RowsWithLostAccess()
+    {
+        if (LostAccessChanges is [])
+        {
+            return Rows;
+        }
+
+        var copy = Path.Combine(_scratch, Path.GetRandomFileName());
+        Copy(Rows, copy);
+        using var rows = RowStore.Open(copy);
+        RevisionRaise.Apply(rows, LostAccessChanges);
+        return copy;
     }
 
     public void Dispose() => LocalDisk.Instance.DeleteFolder(_scratch);

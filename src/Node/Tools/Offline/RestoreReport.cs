@@ -62,7 +62,7 @@ internal sealed class RestoreReport(BackupRestore restore, BackupChain chain, Re
             leaderless.Count > 0 ? leaderless : null,
             raisedTo,
             restored.Site,
-            restored.Access?.Describe()
+            restored.Access.Describe()
         );
         output.WriteLine(OfflineJson.Format(report, OfflineJson.Default.RestoreOutput));
     }

@@ -1,350 +1,177 @@
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.Backups.Archive;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
-using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
-/// Going back in time never gives access back. This class starts with the tokens, roles and issuers of restored rows,
-/// and is shown their later versions, one incarnation at a time. It repeats revocations and reductions, but never a
-/// grant, which may be an attacker's.
+/// Going back in time never gives access back. A token, role or issuer of restored or recovered rows is disabled if a
+/// later file shows it as changed or gone. No later grant is repeated, because it may be an attacker's.
+/// <see cref="LaterBackups"/> reads those files.
 /// </summary>
 internal sealed class RestoredAccess
 {
+    private const int RowsPerEntry = 64;
+
+    private readonly string _history;
     private readonly Dictionary<(string Table, string Name), RestoredCredential> _credentials;
-    private readonly string _folder;
-    private readonly string _incarnation;
 
-    // The later rows of $revoked. Without them, 'site check' would copy a revoked token back from another site.
-    private readonly Dictionary<string, byte[]> _revokedAtSite = [];
-    private readonly List<SystemChange> _collected = [];
-    private readonly List<KnownAccess> _known = [];
-    private bool _hasAddedRevision;
+    // The later rows of $revoked. Without them, another site could give this one a token that it has revoked.
+    private readonly Dictionary<string, SystemChange> _revoked = [];
 
-    private RestoredAccess(IRowReader rows, string folder, BackupChain restored)
+    // For each incarnation, how far its files could be read without a gap.
+    private readonly Dictionary<string, (long Revision, DateTimeOffset Time)> _known = [];
+
+    public RestoredAccess(IRowReader rows, string history)
     {
-        (_folder, _incarnation) = (folder, LaterFile.IncarnationOf(restored.Last));
-        (Position, Lineage) = (rows.Position, new Lineage(rows, restored));
-        _credentials = InheritedAccess
-            .Of(rows)
-            .ToDictionary(one => (one.Table, one.Name), one => new RestoredCredential(one, mayBeUser: true));
+        (_history, Judged) = (history, new JudgedRevisions(rows));
+        _known[history] = (rows.Position.Revision, UnixTime.FromMicroseconds(rows.Position.Time));
+        var all =
+            from kind in Enabling.Kinds
+            from row in rows.Range(Enabling.TableOf(kind), KeyRange.All, rows.Position.Revision)
+            select new RestoredCredential(kind, row);
+        _credentials = all.ToDictionary(one => (one.Table, one.Name));
     }
 
-    /// <summary>The position to which the rows were restored.</summary>
-    public AppliedPosition Position { get; }
+    public JudgedRevisions Judged { get; }
 
-    public Lineage Lineage { get; }
+    public IReadOnlyCollection<RestoredCredential> Credentials => _credentials.Values;
 
-    /// <summary>Whether some later backups could not be listed or read.</summary>
-    public bool MayMissRevocations { get; set; }
+    /// <summary>Whether some later files could not be listed or read.</summary>
+    public bool IsIncomplete { get; set; }
 
-    public int Epoch => LaterFile.EpochOf(_incarnation);
+    /// <summary>The header of the newest later file; null if there is none.</summary>
+    public BackupHeader? Newest { get; set; }
 
-    /// <summary>What the new incarnation inherits.</summary>
-    public IEnumerable<InheritedAccess> Inherited => _credentials.Values.Select(one => one.Inherited);
-
-    /// <inheritdoc cref="Fork.Known"/>
-    public Dictionary<string, long> Known =>
-        _known
-            .GroupBy(one => one.History ?? _incarnation)
-            .ToDictionary(same => same.Key, same => same.Min(one => one.Revision));
-
-    /// <summary>Reads the rows that were restored from some files. Returns null if they give nobody access.</summary>
-    public static RestoredAccess? Of(string folder, BackupChain restored)
-    {
-        using var store = RowStore.Open(folder);
-        using var rows = store.Read();
-        var access = new RestoredAccess(rows, folder, restored);
-        return access._credentials.Count > 0 ? access : null;
-    }
-
-    /// <summary>Opens the restored rows.</summary>
-    public RowStore OpenRows() => RowStore.Open(_folder);
-
-    /// <summary>Sets the versions against which those of the incarnation that is being read are news.</summary>
-    /// <param name="fork">The last restored revision that it is known to have too.</param>
-    public void BeginWith(long fork, Func<RestoredCredential, AccessVersion?> first)
-    {
-        foreach (var own in _credentials.Values)
-        {
-            (own.Fork, own.First) = (fork, first(own));
-        }
-    }
-
-    /// <summary>Collects a later change.</summary>
-    public void Observe(SystemChange later)
-    {
-        if (later.Table == SystemTables.Revoked || _credentials.ContainsKey((later.Table, NameOf(later))))
-        {
-            _collected.Add(later);
-        }
-    }
-
-    /// <summary>Forgets what was collected of an incarnation.</summary>
-    public void Discard() => _collected.Clear();
-
-    /// <summary>Collects what later rows have and lack.</summary>
-    /// <param name="shared">The last revision that their history can have in common with the restored one.</param>
-    /// <param name="withHistory">Whether to collect the older versions that they still have, too.</param>
-    public void Observe(IRowReader later, long shared, bool withHistory)
-    {
-        var (revision, time) = (later.Position.Revision, later.Position.Time);
-        foreach (var (table, name) in _credentials.Keys)
-        {
-            var key = Encoding.UTF8.GetBytes(name);
-            for (var at = revision; at >= (withHistory ? later.OldestRevision : revision); at--)
+    /// <summary>Adds the protection that a backup's node had to that which a directory requires.</summary>
+    public static LastStart Protect(LastStart start, BackupHeader? backup) =>
+        backup is null
+            ? start
+            : (backup.HasTls ? start.WithTls() : start) with
             {
-                if (later.Get(table, key, at) is not { } row)
-                {
-                    _collected.Add(
-                        new SystemChange(at, time, table, key, Created: 0, Value: null) { MayBeEarlier = true }
-                    );
-                    break;
-                }
+                TlsClientCa = start.TlsClientCa ?? (backup.RequiresClientCertificates ? LastStart.UnknownPath : null),
+                TlsClientRequired = start.TlsClientRequired || backup.RequiresClientCertificates,
+                AdminTokenFile = start.AdminTokenFile ?? (backup.RequiresTokens ? LastStart.UnknownPath : null),
+            };
 
-                at = row.Revision;
-                var change = new SystemChange(
-                    at,
-                    SharedRevisions.TimeOf(later, at),
-                    table,
-                    key,
-                    row.Created,
-                    row.Value.ToArray()
-                );
-                _collected.Add(change.Time > 0 ? change : change with { Time = time, MayBeEarlier = true });
-            }
-        }
+    public RestoredCredential? Find(SystemChange change) =>
+        _credentials.GetValueOrDefault((change.Table, NameOf(change)));
 
-        if (withHistory)
-        {
-            ObserveFormerSecrets(later);
-        }
-
-        _collected.AddRange(
-            from row in later.Range(SystemTables.Revoked, KeyRange.All, revision)
-            where row.Revision > shared
-            select new SystemChange(
-                row.Revision,
-                time,
-                SystemTables.Revoked,
-                row.Key.ToArray(),
-                row.Created,
-                row.Value.ToArray()
-            )
-        );
-    }
-
-    /// <summary>Repeats the reductions among what was collected of an incarnation.</summary>
-    /// <param name="rows">The restored rows.</param>
-    /// <param name="known">The incarnation, and the last revision up to which no change was missed.</param>
-    /// <param name="reflected">The revision up to which the restored rows reflect it already.</param>
-    /// <param name="mayBeShared">The last revision that both may have, if their fork is not recorded.</param>
-    public void Conclude(IRowReader rows, KnownAccess known, long reflected, long mayBeShared)
+    /// <summary>Takes note of a change that the restored rows lack.</summary>
+    /// <param name="history">The incarnation that has made it.</param>
+    public void Add(SystemChange later, string history)
     {
-        var name = known.History ?? _incarnation;
-        var where = known.History is null ? "" : $"in {name}, ";
-        var changes = _collected.OrderBy(one => one.Revision).ToLookup(one => (one.Table, Name: NameOf(one)));
-        foreach (var own in _credentials.Values)
-        {
-            // What an earlier restore has repeated may have been made up for since.
-            var earlier = known.History is null ? null : Lineage.FindRepetition(rows, name, own);
-            own.First = earlier is null ? own.First : earlier.VersionOf(earlier.Left);
-            var after = Math.Max(reflected, earlier?.Repeated![name] ?? 0);
-            own.RepeatReductions(rows, changes[(own.Table, own.Name)], name, after, mayBeShared, where);
-        }
+        Find(later)?.Compare(later, history == _history ? "later" : $"in {history}");
 
-        foreach (
-            var row in changes.Where(row => row.Key.Table == SystemTables.Revoked && row.Last().Revision > reflected)
+        // Links carry these rows to the other sites, which must not hear of what a test copy has revoked.
+        if (
+            later.Table == SystemTables.Revoked
+            && history == _history
+            && later.Revision > (_revoked.GetValueOrDefault(NameOf(later))?.Revision ?? 0)
         )
         {
-            _revokedAtSite.Remove(row.Key.Name);
-            if (row.Last().Value is { } value)
-            {
-                _revokedAtSite[row.Key.Name] = value;
-            }
+            _revoked[NameOf(later)] = later;
         }
-
-        Discard();
-        _known.Add(known);
     }
 
-    /// <summary>Applies the reductions to the restored rows, as one more entry.</summary>
-    public void Store()
+    public void KnowUpTo(string history, long revision, DateTimeOffset time)
     {
-        var changes = Reduced
-            .Select(one => ChangeOf(one.Table, one.Name, one.Value))
-            .Concat(RevokedAtSite().Select(one => ChangeOf(SystemTables.Revoked, one.Key, one.Value)));
-        byte[][] transactions =
-        [
-            .. from ofTable in changes.GroupBy(change => change.Table)
-            from some in ofTable.Chunk(Transaction.MaximumOperations)
-            select EntryCodec.EncodeTransaction(Transaction.Of(some)),
-        ];
-        if (transactions is [])
+        var known = _known.GetValueOrDefault(history);
+        _known[history] = (Math.Max(revision, known.Revision), time > known.Time ? time : known.Time);
+    }
+
+    /// <summary>The transactions that disable what must be disabled, grouped into entries.</summary>
+    public IEnumerable<byte[][]> Entries()
+    {
+        // A row of $revoked would contradict a token that is only disabled, and may be enabled again.
+        var restored =
+            from one in _credentials.Values
+            where one.Table != SystemTables.Roles
+            select Revocations.KeyOf(one.Name, JsonElement.Parse(one.Row.Value.Span));
+        var rows = _credentials
+            .Values.Select(one => (one.Table, Key: one.Row.Key.ToArray(), Value: one.Amend()))
+            .Concat(_revoked.Values.ExceptBy(restored, NameOf).Select(one => (one.Table, one.Key, one.Value)));
+        var puts =
+            from row in rows
+            where row.Value is not null
+            select (Operation)new Operation.Put(row.Table, row.Key, row.Value, SystemTables.ContentType);
+        foreach (var some in puts.GroupBy(put => put.Table).SelectMany(ofTable => ofTable.Chunk(RowsPerEntry)))
         {
-            return;
+            yield return [EntryCodec.EncodeTransaction(Transaction.Of(some))];
         }
 
-        using var rows = RowStore.Open(_folder);
-        RevisionRaise.Apply(rows, transactions);
-        _hasAddedRevision = true;
+        // This comes last, because a recovery that is repeated after a crash must judge the same files again.
+        yield return [Judged.Encode()];
     }
 
     public void Print(TextWriter output)
     {
-        if (_hasAddedRevision)
+        if (Describe() is not { } access)
         {
-            output.WriteLine($"repeated   the revocations and reductions of rights after revision {Position.Revision}");
+            return;
         }
 
-        foreach (var (kind, name, revoked, reasons, _) in Describe().Changes)
+        foreach (var (kind, name, reason, command) in access.Changes)
         {
-            output.WriteLine(
-                $"{(revoked ? "revoked" : "reduced")}    {kind} {OneLine.Of(name)}: {string.Join("; ", reasons)}"
-            );
+            output.WriteLine(OneLine.Of($"disabled   {kind} {name} was {reason}. To enable it: {command}"));
         }
 
-        foreach (var (incarnation, revision, time) in _known)
+        foreach (var issuer in _credentials.Values.Where(one => one.NewDenials > 0))
+        {
+            output.WriteLine($"denied     issuer {issuer.Name} also denies the subjects that were denied later");
+        }
+
+        foreach (var (history, revision, time) in access.KnownUpTo)
         {
             output.WriteLine(
-                $"access     revocations{(incarnation is null ? "" : $" in {incarnation}")} are known up to revision "
+                $"access     revocations{(history is null ? "" : $" in {history}")} are known up to revision "
                     + $"{revision}, {time}: repeat any later one before clients connect"
             );
         }
 
-        if (Reduced.Any(one => one.IsUncertain))
+        if (access.Changes.Count > 0)
         {
             output.WriteLine(
-                "Where the backups can't tell, access is not given back. If you need none of the other "
-                    + "incarnation's revocations, move its files away and restore again."
-            );
-        }
-
-        if (Reduced.Any())
-        {
-            output.WriteLine(
-                "Later tokens, secrets and grants are not restored. The tokens of --admin-token-file always work: use "
-                    + "one to give access again, for example with 'raftctl token create'."
+                "Enabling gives the old secret and the old rights back, so delete what was revoked on purpose. The "
+                    + "tokens of --admin-token-file always work."
             );
         }
     }
 
-    // The table $tokens has tokens.
-    public AccessOutput Describe() =>
-        new(
-            _hasAddedRevision,
-            [
-                .. Reduced.Select(one => new LostAccess(
-                    one.Table[1..^1],
-                    one.Name,
-                    one.Value is null,
-                    one.Reasons,
-                    one.IsUncertain
-                )),
-            ],
-            _known,
-            MayMissRevocations
-        );
-
-    private IEnumerable<RestoredCredential> Reduced => _credentials.Values.Where(one => one.Reasons.Length > 0);
-
-    /// <summary>A secret that another incarnation has lost is revoked, wherever their fork seems to be.</summary>
-    private void ObserveFormerSecrets(IRowReader later)
+    /// <returns>Null if the rows give nobody access.</returns>
+    public AccessOutput? Describe()
     {
-        using var log = later.Changes(new ChangePosition(later.OldestRevision));
-        log.ShowsRanges = true;
-        while (log.NextTransaction())
-        {
-            while (log.NextChange())
-            {
-                if (
-                    log.Table is [(byte)'$', ..]
-                    && _credentials.TryGetValue(
-                        (Encoding.UTF8.GetString(log.Table), Encoding.UTF8.GetString(log.Key)),
-                        out var own
-                    )
-                    && later.Get(own.Table, log.Key, log.Revision) is { } row
-                    && own.IsSameAs(row.Value)
-                )
-                {
-                    _collected.Add(
-                        new SystemChange(
-                            log.Revision,
-                            log.Time,
-                            own.Table,
-                            log.Key.ToArray(),
-                            row.Created,
-                            row.Value.ToArray()
-                        )
-                    );
-                }
-            }
-        }
+        var now = TimeProvider.System.GetUtcNow();
+        var disabled =
+            from one in _credentials.Values
+            where one.Reason is not null && !one.HasExpired(now)
+            let argument = (one.Name.StartsWith('-') ? "-- " : "") + PathText.Quote(one.Name)
+            select new DisabledAccess(one.Kind, one.Name, one.Reason!, Enabling.CommandFor(one.Kind, argument));
+        var known = _known.Select(one => new KnownAccess(
+            one.Key == _history ? null : one.Key,
+            one.Value.Revision,
+            RestorableRange.Format(one.Value.Time)
+        ));
+        return _credentials.Count == 0 ? null : new AccessOutput([.. disabled], [.. known], IsIncomplete);
     }
-
-    // A later incarnation may list a user or an issuer that the restored one has created again before the target.
-    private IEnumerable<KeyValuePair<string, byte[]>> RevokedAtSite() =>
-        _revokedAtSite.ExceptBy(
-            from own in _credentials.Values
-            where own is { Table: not SystemTables.Roles, Value: not null }
-            select Revocations.KeyOf(own.Name, JsonElement.Parse(own.Value)),
-            one => one.Key
-        );
 
     private static string NameOf(SystemChange change) => Encoding.UTF8.GetString(change.Key);
-
-    private static Operation ChangeOf(string table, string name, byte[]? value) =>
-        value is null
-            ? new Operation.Delete(table, Encoding.UTF8.GetBytes(name))
-            : new Operation.Put(table, Encoding.UTF8.GetBytes(name), value, SystemTables.ContentType);
 }
 
-/// <summary>The field <c>access</c> of <c>backup restore --json</c>.</summary>
-/// <param name="Repeated">Whether the restore has added revisions after its target.</param>
-/// <param name="Incomplete">Whether it has warned that revoked tokens may work again.</param>
-internal sealed record AccessOutput(
-    bool Repeated,
-    List<LostAccess> Changes,
-    List<KnownAccess> KnownUpTo,
-    bool Incomplete
-);
+/// <summary>The field <c>access</c> in the JSON of <c>backup restore</c> and <c>recover</c>.</summary>
+/// <param name="Incomplete">Whether the command has warned that revoked tokens may work again.</param>
+internal sealed record AccessOutput(List<DisabledAccess> Changes, List<KnownAccess> KnownUpTo, bool Incomplete);
 
-/// <param name="Uncertain">Whether the backups can't tell if it should be lost.</param>
-internal sealed record LostAccess(string Kind, string Name, bool Revoked, string[] Reasons, bool Uncertain);
+/// <param name="Enable">The command that enables it again.</param>
+internal sealed record DisabledAccess(string Kind, string Name, string Reason, string Enable);
 
 /// <param name="History">Another incarnation; null for the one that was restored.</param>
 internal sealed record KnownAccess(string? History, long Revision, string Time);
-
-/// <summary>What is left of a token, a role or an issuer after a later version of it.</summary>
-/// <param name="Value">Its row; null if nothing is left.</param>
-/// <param name="Reasons">What it has lost, for the operator; empty if nothing.</param>
-internal sealed record Reduction(byte[]? Value, IReadOnlyList<string> Reasons)
-{
-    public static Reduction Removal(string reason) => new(Value: null, [reason]);
-
-    /// <summary>The reasons that apply.</summary>
-    public static string[] Where(params (bool Applies, string Reason)[] losses) =>
-        [.. losses.Where(loss => loss.Applies).Select(loss => loss.Reason)];
-
-    /// <summary>The parts of some scopes that later ones cover too. No scopes at all stand for every row.</summary>
-    /// <returns>Null if they have no row in common.</returns>
-    public static T[]? CommonScopes<T>(T[] own, T[] later, Func<T, T, bool> covers)
-    {
-        if (own is [] || later is [])
-        {
-            return [.. own, .. later];
-        }
-
-        T[] common =
-        [
-            .. own.SelectMany(scope =>
-                later.Any(wide => covers(wide, scope)) ? [scope] : later.Where(narrow => covers(scope, narrow))
-            ),
-        ];
-        return common is [] ? null : common;
-    }
-}

@@ -1,168 +1,144 @@
 using System.Text;
-using RaftCluster.Node.Consensus;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Backups;
+using RaftCluster.Node.Features.SignIn;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.Offline;
 
-/// <summary>A restored token, role or issuer, and what its later versions leave of it.</summary>
-/// <param name="mayBeUser">Whether etcd's clients have used the cluster.</param>
-internal sealed class RestoredCredential(InheritedAccess restored, bool mayBeUser)
+/// <summary>
+/// A restored token, role or issuer. Any later version that differs disables it, without a look at which one gives
+/// more. Only the routine changes of an issuer don't: those of its denied subjects and of its fetched keys.
+/// </summary>
+/// <remarks>
+/// Later denials, withdrawn keys and lower limits also go into the row, so that enabling it does not undo them.
+/// </remarks>
+/// <param name="kind">One of <see cref="Enabling.Kinds"/>.</param>
+internal sealed class RestoredCredential(string kind, Row row)
 {
-    private const string MayBeGivenAnew = ", and the backups can't tell whether it was given anew after that";
+    private readonly HashSet<string> _denied = [];
+    private readonly HashSet<string> _withdrawnKeys = [];
+    private CallerLimits _limits = CallerLimits.None;
+    private string? _reason;
 
-    private readonly Dictionary<string, long> _repeated = [];
+    public string Kind => kind;
 
-    public string Table => restored.Table;
+    public Row Row => row;
 
-    public string Name => restored.Name;
+    public string Table { get; } = Enabling.TableOf(kind);
 
-    /// <summary>Its version at the restore's target.</summary>
-    public AccessVersion Restored { get; } = new(restored.Created, restored.Value!);
+    public string Name { get; } = Encoding.UTF8.GetString(row.Key.Span);
 
-    /// <summary>What is left of its row; null if it is revoked.</summary>
-    public byte[]? Value { get; private set; } = restored.Value;
+    /// <summary>Why it is disabled, in words that follow "was"; null if it is not.</summary>
+    public string? Reason =>
+        _reason ?? (Enabling.IsDisabled(JsonElement.Parse(row.Value.Span)) ? "disabled by an earlier restore" : null);
 
-    public string[] Reasons { get; private set; } = [];
+    /// <summary>How many more subjects it denies than it did.</summary>
+    public int NewDenials => _denied.Count;
 
-    /// <summary>Whether it has lost something that may never have been taken from it, or was given anew.</summary>
-    public bool IsUncertain { get; private set; }
+    public bool HasExpired(DateTimeOffset now) =>
+        Table == SystemTables.Tokens && TokenRow.Read(row.Value).Expires <= now;
 
-    /// <summary>The version with which the incarnation that is being read began; null if it had none.</summary>
-    public AccessVersion? First { get; set; }
-
-    /// <summary>The last restored revision that the incarnation that is being read is known to have too.</summary>
-    public long Fork { get; set; }
-
-    /// <summary>The record for <see cref="Lineage"/>.</summary>
-    public InheritedAccess Inherited => Reasons is [] ? restored : restored with { Repeated = _repeated, Left = Value };
-
-    /// <summary>Whether a version has the restored secret. A role or an issuer must be wholly equal.</summary>
-    public bool IsSameAs(ReadOnlyMemory<byte> version) =>
-        Table == SystemTables.Tokens
-            ? ReducedRights.HaveSameSecret(Restored.Value, version)
-            : version.Span.SequenceEqual(Restored.Value);
-
-    /// <summary>
-    /// Repeats each change that has taken something from the version before it. A grant or a creation is none,
-    /// even if it leaves less than the restored version has.
-    /// </summary>
-    /// <param name="rows">The restored rows.</param>
-    /// <param name="later">Its versions in one incarnation, in order.</param>
-    /// <param name="reflected">The revision up to which the restored version reflects the changes already.</param>
-    /// <param name="mayBeShared">The last revision that may be the restored incarnation's own too.</param>
-    /// <param name="where">The words before each reason.</param>
-    public void RepeatReductions(
-        IRowReader rows,
-        IEnumerable<SystemChange> later,
-        string incarnation,
-        long reflected,
-        long mayBeShared,
-        string where
-    )
+    /// <summary>Takes note of a later version, or of a deletion.</summary>
+    /// <param name="where">The end of the reason.</param>
+    public void Compare(SystemChange later, string where)
     {
-        var before = First;
-
-        // The secret identifies a row better than its revisions, which a recovery may have shifted.
-        var existing = later.SkipWhile(change => change.Value is null);
-        if (First is { IsGuess: true } && existing.Take(1).ToList() is [var seen] && IsSameAs(seen.Value))
+        var isSameRow = later.Value is not null && later.Created == row.Created;
+        var hasRoom = true;
+        if (later.Value is not null && Table == SystemTables.Issuers)
         {
-            (before, later) = (First with { Created = seen.Created }, existing);
+            hasRoom = TryRestrictLike(Issuer.Read(row with { Value = later.Value }));
+        }
+        else if (isSameRow && Table == SystemTables.Tokens)
+        {
+            _limits = Lower(_limits, TokenRow.Read(later.Value).Limits);
         }
 
-        foreach (var change in later)
+        if (_reason is null && !(isSameRow && hasRoom && !later.FollowsUnknown && HasSameRights(later.Value!)))
         {
-            if (
-                change.Revision > reflected
-                && before is not null
-                && Value is not null
-                && Repeat(before, change) is { Reasons.Count: > 0 } loss
-                && IsGivenAfter(rows, before, change, loss) is not true and var isGiven
-            )
+            _reason = $"{(isSameRow ? "changed" : "deleted")} {where}";
+        }
+    }
+
+    /// <summary>Its new row; null if the restored one stays.</summary>
+    public byte[]? Amend()
+    {
+        if (_reason is null && _denied.Count == 0 && _withdrawnKeys.Count == 0)
+        {
+            return null;
+        }
+
+        if (Table == SystemTables.Roles)
+        {
+            return (RoleRow.Read(row.Value) with { IsDisabled = true }).ToJson();
+        }
+
+        if (Table == SystemTables.Tokens)
+        {
+            var token = TokenRow.Read(row.Value);
+            return (token with { IsDisabled = true, Limits = Lower(token.Limits, _limits) }).ToJson();
+        }
+
+        var issuer = Issuer.Read(row);
+        var json = JsonNode.Parse(issuer.Definition.Json.GetRawText())!;
+        if (_denied.Count > 0)
+        {
+            var all = issuer.Definition.Deny.Concat(_denied).Order(StringComparer.Ordinal);
+            json["deny"] = new JsonArray(all.Select(subject => (JsonNode?)subject).ToArray());
+        }
+
+        var keys = issuer.Keys.Keys.RemoveAll(key => _withdrawnKeys.Contains(key.Json.GetRawText()));
+        var amended = issuer with
+        {
+            Definition = issuer.Definition with { Json = JsonElement.Parse(json.ToJsonString()) },
+            Keys = new KeySet(keys, Error: null),
+            IsDisabled = Reason is not null,
+        };
+        return amended.ToJson();
+    }
+
+    private static CallerLimits Lower(CallerLimits one, CallerLimits other)
+    {
+        return new(Of(Limit.Requests), Of(Limit.WriteBytes), Of(Limit.ReadBytes), Of(Limit.Open));
+
+        long? Of(Limit limit) => other[limit] < one[limit] ? other[limit] : one[limit] ?? other[limit];
+    }
+
+    /// <returns>False if the issuer would deny more subjects than it may.</returns>
+    private bool TryRestrictLike(Issuer later)
+    {
+        var own = Issuer.Read(row);
+        if (own.Definition.FetchesLike(later.Definition))
+        {
+            _withdrawnKeys.UnionWith(KeysOf(own).Except(KeysOf(later)));
+        }
+
+        var denied = later.Definition.Deny.Except(own.Definition.Deny).Except(_denied).ToList();
+        var room = IssuerDefinition.MaxDenied - own.Definition.Deny.Count - _denied.Count;
+        _denied.UnionWith(denied.Take(room));
+        return denied.Count <= room;
+
+        static IEnumerable<string> KeysOf(Issuer issuer) => issuer.Keys.Keys.Select(key => key.Json.GetRawText());
+    }
+
+    private bool HasSameRights(byte[] later)
+    {
+        return JsonNode.DeepEquals(RightsIn(row.Value.Span), RightsIn(later));
+
+        JsonObject RightsIn(ReadOnlySpan<byte> version)
+        {
+            var json = JsonNode.Parse(version)!.AsObject();
+            if (Table == SystemTables.Issuers)
             {
-                // A row that both have had is gone for certain, whichever version the other one began with.
-                var isGone = change.Created != before.Created && before.Created <= reflected;
-                var isGuess =
-                    !isGone && (before.IsGuess || (First is { IsGuess: true } && change.Revision <= mayBeShared));
-                var reasons = isGuess
-                    ? [$"the backups can't tell whether {incarnation} has taken it away, or never had it as it is here"]
-                    : loss.Reasons.Select(reason => where + reason + (isGiven is null ? MayBeGivenAnew : ""));
-                Value = loss.Value;
-                Reasons = [.. Value is null ? reasons : Reasons.Union(reasons)];
-                IsUncertain = isGuess || isGiven is null || (IsUncertain && Value is not null);
-                _repeated[incarnation] = change.Revision;
+                json.Remove("fetched");
+                json.Remove("withdrawn");
+                json.Remove("error");
+                json["definition"]!.AsObject().Remove("deny");
             }
 
-            before = change.Value is null ? null : new AccessVersion(change.Created, change.Value);
+            return json;
         }
     }
-
-    /// <summary>Whether the restored incarnation has given anew, after a change, what that change takes away.</summary>
-    /// <returns>Null if the backups can't tell.</returns>
-    private bool? IsGivenAfter(IRowReader rows, AccessVersion before, SystemChange change, Reduction loss)
-    {
-        // Go back to the last version from which the change takes nothing. A deleted token may have had another secret.
-        var (key, given) = (Encoding.UTF8.GetBytes(Name), Restored.Created);
-        var row = rows.Get(Table, key, rows.Position.Revision)!;
-        var lastChanged = row.Revision;
-        while (row.Revision > Math.Max(given, rows.OldestRevision))
-        {
-            var older = rows.Get(Table, key, row.Revision - 1)!;
-            var lacksIt = loss.Value is null
-                ? Table == SystemTables.Tokens && !IsSameAs(older.Value)
-                : WhatIsLeft(older.Value.ToArray(), before.Value, change.Value!).Reasons.Count == 0;
-            (given, row) = lacksIt ? (row.Revision, row) : (given, older);
-        }
-
-        if (SharedRevisions.TimeOf(rows, given) > change.Time)
-        {
-            return true;
-        }
-
-        // Any change may have given a part of the rights again. Of what was deleted, only a new row or secret counts.
-        var latest = (loss.Value, Table) switch
-        {
-            (not null, _) => lastChanged,
-            (_, SystemTables.Tokens) => IsSameAs(before.Value) ? 0 : row.Revision,
-            _ => given,
-        };
-        var mayBeLater = change.MayBeEarlier || SharedRevisions.LatestTimeOf(rows, latest) > change.Time;
-        return latest > Fork && mayBeLater ? null : false;
-    }
-
-    private Reduction? Repeat(AccessVersion before, SystemChange change)
-    {
-        if (change.Value is null || change.Created != before.Created)
-        {
-            // A leader removes expired tokens. That does not revoke one that has replaced them elsewhere.
-            var isCleanUp =
-                Table == SystemTables.Tokens
-                && ReducedRights.HasExpiredAndIsReplaced(before.Value, UnixTime.FromMicroseconds(change.Time), Value!);
-            return isCleanUp ? null : Reduction.Removal("it was deleted");
-        }
-
-        // Replacing a secret that the restored token no longer has takes nothing from it.
-        var compared = Table == SystemTables.Tokens ? ReducedRights.WithSecretOf(Value!, before.Value) : before.Value;
-        return WhatIsLeft(compared, before.Value, change.Value).Reasons.Count == 0
-            ? null
-            : WhatIsLeft(Value!, before.Value, change.Value);
-    }
-
-    private Reduction WhatIsLeft(byte[] own, byte[] before, byte[] changed) =>
-        Table switch
-        {
-            SystemTables.Tokens => ReducedRights.OfToken(own, before, changed, mayBeUser),
-            SystemTables.Roles => ReducedRights.OfRole(own, changed),
-            _ => ReducedIssuer.Of(own, before, changed),
-        };
-}
-
-/// <summary>A version of the row of a token, a role or an issuer.</summary>
-/// <param name="Created">The revision that created the row.</param>
-internal sealed record AccessVersion(long Created, byte[] Value)
-{
-    /// <summary>
-    /// Whether another incarnation is only assumed to have had it, because its fork is not known exactly.
-    /// </summary>
-    public bool IsGuess { get; init; }
 }

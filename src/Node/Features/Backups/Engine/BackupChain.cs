@@ -100,13 +100,13 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
 
     /// <summary>Reads and checks the files, without assembling a store.</summary>
     /// <exception cref="BackupException">A file is damaged.</exception>
-    public void CheckBytes(Action<SystemChange>? onSystemChange = null)
+    public void CheckBytes()
     {
         foreach (var (_, reader) in ReadFiles())
         {
             if (reader.Header.IsIncrement)
             {
-                new IncrementReplay(reader, target: null) { OnSystemChange = onSystemChange }.Run();
+                new IncrementReplay(reader, target: null).Run();
             }
             else
             {
@@ -272,7 +272,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         disk.CreateFolder(folder);
         using (reader)
         {
-            reader.ReadFiles(file => CreateFile(folder, file, FileMode.CreateNew));
+            reader.ReadFiles(file => IsOfStore(file) ? CreateFile(folder, file, FileMode.CreateNew) : Stream.Null);
         }
 
         if (reader.LeaderlessReadAt is { } readAt && readAt > target.Time)
@@ -286,7 +286,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
             );
         }
 
-        foreach (var file in header.Files)
+        foreach (var file in header.Files.Where(IsOfStore))
         {
             using var written = disk.Open(Path.Combine(folder, file.Name), DiskOpen.ReadWrite);
             written.Sync();
@@ -303,6 +303,8 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
             );
         }
     }
+
+    private static bool IsOfStore(BackupFile file) => file.Name != AccessSummary.FileName;
 
     /// <summary>Creates a file in the folder. One whose rows are skipped is created too, but stays empty.</summary>
     private Stream CreateFile(string folder, BackupFile file, FileMode mode)

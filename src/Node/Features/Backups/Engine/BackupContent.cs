@@ -12,6 +12,7 @@ internal static class BackupContent
     /// <param name="folder">The checkpoint's folder, with the files that the header lists.</param>
     /// <param name="leaderlessRows">The source of the rows of tables without a leader; null for none.</param>
     /// <param name="verified">The check of the files. The backup gets its end only once that has passed.</param>
+    /// <param name="access">The content of <see cref="AccessSummary.FileName"/>, if the header lists that file.</param>
     /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteFullAsync(
         BackupWriter writer,
@@ -19,13 +20,18 @@ internal static class BackupContent
         string folder,
         CancellationToken token,
         BackupReplicas? leaderlessRows = null,
-        Task? verified = null
+        Task? verified = null,
+        byte[]? access = null
     )
     {
         await writer.BeginAsync(header, token);
         foreach (var file in header.Files)
         {
-            await writer.WriteFileAsync(file, Path.Combine(folder, file.Name), token);
+            await (
+                access is not null && file.Name == AccessSummary.FileName
+                    ? writer.WriteContentAsync(file, access, token)
+                    : writer.WriteFileAsync(file, Path.Combine(folder, file.Name), token)
+            );
             if (verified is { IsFaulted: true })
             {
                 await verified;

@@ -157,6 +157,12 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public bool? Production { get; init; }
 
+    /// <summary>Whether the node served HTTPS, as a restored one then does too.</summary>
+    [JsonIgnore]
+    public bool HasTls =>
+        RequiresClientCertificates
+        || Members.Any(member => member.Id == Node && member.Url.StartsWith("https:", StringComparison.Ordinal));
+
     /// <summary>Whether it has the rows of tables without a leader.</summary>
     [JsonIgnore]
     public bool HasLeaderlessRows =>
@@ -280,4 +286,5 @@ internal sealed record BackupFile(string Name, long Length);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, RespectNullableAnnotations = true)]
 [JsonSerializable(typeof(BackupHeader))]
+[JsonSerializable(typeof(AccessSummary))]
 internal sealed partial class BackupJson : JsonSerializerContext;

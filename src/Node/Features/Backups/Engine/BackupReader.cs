@@ -98,6 +98,19 @@ internal sealed class BackupReader : IDisposable
         }
     }
 
+    /// <summary>Reads and verifies only the first file of a full backup.</summary>
+    public byte[] ReadFirstFile()
+    {
+        if (NextPart() != BackupFormat.File)
+        {
+            throw UnexpectedPartError();
+        }
+
+        using var content = new MemoryStream();
+        ReadFile(_ => content);
+        return content.ToArray();
+    }
+
     /// <summary>Opens the target for an increment's rows of tables without a leader.</summary>
     public Func<BackupFile, Stream> OpenLeaderlessTarget { get; set; } = static _ => Stream.Null;
 

@@ -203,10 +203,14 @@ public sealed class BackupSource(
         try
         {
             var leaderlessRows = await GatherLeaderlessRowsAsync(token, replicaOptions);
-            var header = Header(BackupHeader.Full, createdAt)
-                .At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
+            var (oldest, access) = RowStore.Inspect(
+                copy.Folder,
+                static rows => (rows.OldestRevision, AccessSummary.Encode(rows))
+            );
+            BackupFile[] first = access is null ? [] : [new(AccessSummary.FileName, access.Length)];
+            var header = Header(BackupHeader.Full, createdAt).At(copy.Position, oldest) with
             {
-                Files = [.. copy.Files.Select(file => new BackupFile(file.Name, file.Length))],
+                Files = [.. first, .. copy.Files.Select(file => new BackupFile(file.Name, file.Length))],
             };
             header = leaderlessRows?.AddTo(header) ?? header;
             return new PreparedBackup(
@@ -214,7 +218,15 @@ public sealed class BackupSource(
                 snapshots.CopyRate,
                 copy,
                 (writer, stop) =>
-                    BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, leaderlessRows, copy.Verified)
+                    BackupContent.WriteFullAsync(
+                        writer,
+                        header,
+                        copy.Folder,
+                        stop,
+                        leaderlessRows,
+                        copy.Verified,
+                        access
+                    )
             )
             {
                 Revoked = copy.Revoked,

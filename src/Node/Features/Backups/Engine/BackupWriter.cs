@@ -52,14 +52,7 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     /// <exception cref="IOException">It can't be read, or became shorter.</exception>
     public async ValueTask WriteFileAsync(BackupFile file, string path, CancellationToken token)
     {
-        // The kind (1 byte), the name's length (1), the name and the file's length (8) precede the content.
-        var name = Encoding.ASCII.GetBytes(file.Name);
-        var head = new byte[2 + name.Length + sizeof(long)];
-        head[0] = BackupFormat.File;
-        head[1] = (byte)name.Length;
-        name.CopyTo(head, 2);
-        BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(2 + name.Length), file.Length);
-        await WriteAsync(head, token);
+        await BeginFileAsync(file, token);
         using var handle = File.OpenHandle(path);
         for (var at = 0L; at < file.Length; )
         {
@@ -75,6 +68,13 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         }
 
         await WriteAsync(_partHash.GetHashAndReset(), token);
+    }
+
+    /// <summary>Writes a file that is in memory.</summary>
+    public async ValueTask WriteContentAsync(BackupFile file, byte[] content, CancellationToken token)
+    {
+        await BeginFileAsync(file, token);
+        await EndPartAsync(content, token);
     }
 
     /// <summary>Writes a piece of an increment's content. That of a segment is compressed if it gets shorter.</summary>
@@ -123,9 +123,27 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         head[0] = kind;
         BinaryPrimitives.WriteInt32LittleEndian(head.AsSpan(1), piece.Length);
         await WriteAsync(head, token);
-        for (var at = 0; at < piece.Length; at += ChunkBytes)
+        await EndPartAsync(piece, token);
+    }
+
+    private ValueTask BeginFileAsync(BackupFile file, CancellationToken token)
+    {
+        // The kind (1 byte), the name's length (1), the name and the file's length (8) precede the content.
+        var name = Encoding.ASCII.GetBytes(file.Name);
+        var head = new byte[2 + name.Length + sizeof(long)];
+        head[0] = BackupFormat.File;
+        head[1] = (byte)name.Length;
+        name.CopyTo(head, 2);
+        BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(2 + name.Length), file.Length);
+        return WriteAsync(head, token);
+    }
+
+    /// <summary>Writes a part's content, and its checksum.</summary>
+    private async ValueTask EndPartAsync(ReadOnlyMemory<byte> content, CancellationToken token)
+    {
+        for (var at = 0; at < content.Length; at += ChunkBytes)
         {
-            await WritePartBytesAsync(piece.Slice(at, Math.Min(ChunkBytes, piece.Length - at)), token);
+            await WritePartBytesAsync(content.Slice(at, Math.Min(ChunkBytes, content.Length - at)), token);
         }
 
         await WriteAsync(_partHash.GetHashAndReset(), token);

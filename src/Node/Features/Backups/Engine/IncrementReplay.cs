@@ -11,8 +11,8 @@ namespace RaftCluster.Node.Features.Backups;
 /// <param name="Value">Null if it was deleted.</param>
 internal sealed record SystemChange(long Revision, long Time, string Table, byte[] Key, long Created, byte[]? Value)
 {
-    /// <summary>Whether it was found in later rows, so that it may have been made long before its time.</summary>
-    public bool MayBeEarlier { get; init; }
+    /// <summary>Whether its file does not show the version before it, which may have been any other.</summary>
+    public bool FollowsUnknown { get; init; }
 }
 
 /// <summary>
