@@ -70,7 +70,7 @@ class Incarnations(Receipts):
         return Transport.secured(self.folder / "certs/ca.crt")
 
     def compare_production(self, stage: str, directories: dict[str, str], **start: Any) -> Iterator[str]:
-        options = [*certificates(self.folder), "--protect-columns"]
+        options = certificates(self.folder)
         with self.secured():
             yield from self.compare_stored(stage, directories, *options, settings=ELECTING, **start)
 

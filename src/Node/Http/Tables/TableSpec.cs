@@ -290,7 +290,8 @@ internal static class TableSpec
             Description =
                 "It widens columns and raises quotas, and never drops, narrows or erases. The role admin is "
                 + "needed only if something changes. A definition that contradicts the existing table or a "
-                + "failed index gets 409, and so does a column or index that was dropped. The request is always safe to repeat.",
+                + "failed index gets 409, and so does a column or index that was dropped. The request is "
+                + "always safe to repeat.",
             Parameters =
             [
                 CommonSpec.TableName,
