@@ -130,7 +130,7 @@ internal static class BackupProcedures
 
         _ = (await desk.RunAsync("raftctl get prices/tea")).Find(@"\A4\s*\z");
 
-        // The restore behind --archive repeats this revocation, in a revision that the live cluster has used too.
+        // The restore behind --archive repeats this revocation, in a revision that the live cluster lacks.
         _ = await drill.Access.CreateAsync("careless", "write");
         await drill.Rows.WriteAsync();
         _ = await desk.RunAsync(page["date"]);
