@@ -79,33 +79,40 @@ public sealed class CloneTests : ClusterTests
         }
     }
 
-    [Fact, Long]
-    public async Task With_the_profile_one_node_moves_but_all_need_the_operator()
+    [Theory, Long]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task All_nodes_move_there_and_back_by_their_edited_members(bool hasRecord)
     {
-        await RestartAsync(moving: 1, "--profile", "production");
-        await Cluster.ReadyAsync();
-        await RequireAddressesAsync();
+        NodeSettings[] first = [.. Cluster.Nodes.Select(node => node.Settings)];
+        NodeSettings[] moved = [.. first.Select(one => TestCluster.NewSettings(one.Id, one.Data, []))];
 
-        await RestartAsync(moving: 3, "--profile", "production");
+        await RestartAsync(moved, members: null);
         foreach (var node in Cluster.Nodes)
         {
             await RequireRemedyAsync(node);
         }
 
-        Assert.Equal(503, (await Cluster.Nodes[0].Client.PutAsync("a", "1", ("Raft-Wait", "3s"))).Status);
+        foreach (var next in (NodeSettings[][])[moved, first])
+        {
+            await RestartAsync(next, MembersOf(next));
+            await Cluster.ReadyAsync();
+            await RequireAddressesAsync();
+        }
 
-        await RestartAsync(moving: 0, "--profile", "production", "--strict-addresses=false");
-        await Cluster.ReadyAsync();
-        await RequireAddressesAsync();
-
-        async Task RestartAsync(int moving, params string[] options)
+        async Task RestartAsync(NodeSettings[] next, string? members)
         {
             var old = Cluster.Nodes.ToArray();
             await TestCluster.KillAsync(old);
-            var next = old.Select((node, at) => at < moving ? Copy(node) : node.Settings).ToArray();
             foreach (var (node, one) in old.Zip(next))
             {
-                Cluster.Replace(node, new NodeProcess(one with { Members = MembersOf(next), Options = [.. options] }));
+                if (!hasRecord)
+                {
+                    // As at the first start after an upgrade.
+                    File.Delete(RecordOf(one));
+                }
+
+                Cluster.Replace(node, new NodeProcess(one with { Members = members }));
             }
 
             Cluster.StartAll();
@@ -113,11 +120,101 @@ public sealed class CloneTests : ClusterTests
     }
 
     [Fact, Long]
+    public async Task Voter_that_starts_after_the_others_have_moved_finds_them()
+    {
+        var old = Cluster.Nodes.ToArray();
+        await TestCluster.KillAsync(old);
+        NodeSettings[] moved = [.. old.Select(Copy)];
+        foreach (var (node, one) in old.Zip(moved))
+        {
+            Cluster.Replace(node, new NodeProcess(one with { Members = MembersOf(moved) }));
+        }
+
+        Cluster.Nodes[0].Start();
+        Cluster.Nodes[1].Start();
+        await RecordedAsync(Cluster.Nodes[0], moved[2]);
+        await RecordedAsync(Cluster.Nodes[1], moved[2]);
+
+        Cluster.StartAll();
+
+        await Cluster.ReadyAsync();
+        await RequireAddressesAsync();
+    }
+
+    [Theory, Essential]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Original_that_starts_first_follows_no_clones(bool hasOutdatedEntries)
+    {
+        var original = Cluster.Nodes[2];
+        NodeSettings[] copies =
+        [
+            .. Cluster.Nodes.Take(2).Select(node => TestCluster.NewSettings(node.Id, $"{node.Settings.Data}-copy", [])),
+        ];
+        var members = MembersOf([.. copies, original.Settings]);
+        if (hasOutdatedEntries)
+        {
+            // The cluster has a leader at the known addresses, so this edit confirms nothing later.
+            await original.KillAsync();
+            var edited = new NodeProcess(original.Settings with { Members = members });
+            Cluster.Replace(original, edited);
+            original = edited;
+            original.Start();
+            await RecordedAsync(original, copies[0]);
+        }
+
+        await TestCluster.KillAsync(Cluster.Nodes);
+        FolderCopy.Make(Cluster.Nodes[0].Settings.Data, copies[0].Data);
+        FolderCopy.Make(Cluster.Nodes[1].Settings.Data, copies[1].Data);
+        await using var one = new NodeProcess(copies[0] with { Members = members });
+        await using var other = new NodeProcess(copies[1] with { Members = members });
+        one.Start();
+        other.Start();
+        await Task.WhenAll(one.ReadyAsync(), other.ReadyAsync());
+
+        original.Start();
+
+        await RequireRemedyAsync(original);
+        Assert.Equal(503, (await original.Client.PutAsync("order", "paid", ("Raft-Wait", "1s"))).Status);
+        Assert.Equal(404, (await one.Client.GetAsync("order")).Status);
+    }
+
+    [Fact, Long]
+    public async Task Old_copy_of_a_single_node_exits_before_it_leads()
+    {
+        await using var small = await TestCluster.StartAsync(1);
+        var first = small.Nodes[0];
+        await first.KillAsync();
+        var snapshot = Copy(first).Data;
+        first.Start();
+        await first.ReadyAsync();
+        foreach (var joined in (NodeProcess[])[await small.JoinAsync(first), await small.JoinAsync(first)])
+        {
+            await RequireViewAsync(
+                joined,
+                "there are three voters",
+                view => view["members"]!.AsArray().Count(member => $"{member!["role"]}" == "voter") == 3
+            );
+        }
+
+        await first.KillAsync();
+        await small.LeaderAsync();
+        await using var old = new NodeProcess(first.Settings with { Data = snapshot });
+
+        // It then listens for longer, as a busy machine needs.
+        old.StartWith("--heartbeat-interval", "400ms");
+
+        Assert.Equal(ExitCode.Corrupt, await old.EndAsync());
+        Assert.Contains("is an old copy", old.Log.Errors[^1], StringComparison.Ordinal);
+        Assert.DoesNotContain("sees n1 as the leader", old.Log.Tail(1000), StringComparison.Ordinal);
+    }
+
+    [Fact, Long]
     public async Task Learner_that_moves_with_all_voters_announces_itself_at_join()
     {
         await using var small = await TestCluster.StartAsync(1);
         var voter = small.Nodes[0];
-        var learner = await small.JoinAsync(voter, "--promote", "never", "--strict-addresses");
+        var learner = await small.JoinAsync(voter, "--promote", "never");
         await TestCluster.KillAsync([voter, learner]);
         var moved = new NodeProcess(Copy(voter));
         var told = new NodeProcess(
@@ -142,7 +239,7 @@ public sealed class CloneTests : ClusterTests
         // The learner then knows only an address that nobody has.
         await using var small = await TestCluster.StartAsync(1);
         var voter = small.Nodes[0];
-        var learner = await small.JoinAsync(voter, "--promote", "never", "--strict-addresses");
+        var learner = await small.JoinAsync(voter, "--promote", "never");
         await voter.KillAsync();
         var moved = new NodeProcess(Copy(voter));
         small.Replace(voter, moved);
@@ -187,7 +284,7 @@ public sealed class CloneTests : ClusterTests
         await informed.KillAsync();
         await RequireViewAsync(moved, "it has no leader", view => view["leader"] is null);
 
-        var told = new NodeProcess(absent.Settings with { Join = copy.Http, Options = ["--strict-addresses"] });
+        var told = new NodeProcess(absent.Settings with { Join = copy.Http });
         Cluster.Replace(absent, told);
         told.Start();
 
@@ -206,7 +303,7 @@ public sealed class CloneTests : ClusterTests
 
     private static async Task RequireRemedyAsync(NodeProcess node)
     {
-        const string Remedy = "--strict-addresses=false";
+        const string Remedy = "the current --members";
         await node.SaysAsync(Remedy);
         await Eventually.HoldsAsync(
             "/readyz says what to do",
@@ -217,6 +314,17 @@ public sealed class CloneTests : ClusterTests
                 )
         );
     }
+
+    private static string RecordOf(NodeSettings node) => Path.Combine(node.Data, "members.last");
+
+    /// <summary>Waits until a node has used up the edit of its entry for a member.</summary>
+    private static Task RecordedAsync(NodeProcess node, NodeSettings member) =>
+        Eventually.HoldsAsync(
+            $"{node.Id} has recorded its --members",
+            () =>
+                File.Exists(RecordOf(node.Settings))
+                && LiveFile.Text(RecordOf(node.Settings)).Contains(member.Peer, StringComparison.Ordinal)
+        );
 
     private static NodeSettings Copy(NodeProcess node)
     {

@@ -132,13 +132,16 @@ public sealed class RecoverTests : ClusterTests
         var wiped = Cluster.Others(survivor).ToArray();
         Assert.Equal(201, (await survivor.Client.PutAsync("old", "kept")).Status);
         await TestCluster.KillAsync(Cluster.Nodes);
-        foreach (var node in wiped)
-        {
-            Directory.Delete(node.Settings.Data, recursive: true);
-            node.Start();
-        }
+        Array.ForEach(wiped, node => Directory.Delete(node.Settings.Data, recursive: true));
 
-        await Task.WhenAll(wiped.Select(node => node.ReadyAsync()));
+        // A new cluster needs all its voters, so the survivor has once started without its volume.
+        var (data, unmounted) = (survivor.Settings.Data, $"{survivor.Settings.Data}-unmounted");
+        Directory.Move(data, unmounted);
+        Cluster.StartAll();
+        await Cluster.ReadyAsync();
+        await survivor.KillAsync();
+        Directory.Delete(data, recursive: true);
+        Directory.Move(unmounted, data);
         if (hasWritten)
         {
             await Eventually.HoldsAsync(

@@ -24,11 +24,17 @@ internal static class LastMembers
             return [];
         }
 
-        // Without a record, an entry that still has its initial addresses counts as outdated. But the list of a node
-        // that is itself moving has just been edited, and may lead back to those addresses.
-        var isMoving = stored?.Find(options.Node) is { } listed && listed.Member.Peer != options.Peer;
-        ImmutableArray<Member> former =
-            Read(options) ?? (isMoving ? [.. stored!.Members.Select(one => one.Member)] : options.Members);
+        // Without a record, an entry that still has its initial addresses counts as outdated.
+        var recorded = Read(options);
+        var former = recorded ?? options.Members;
+
+        // But a node that is itself moving has an edited list, even if that leads back to earlier addresses.
+        var own = options.SpecifiedAddresses.First(member => member.Id == options.Node);
+        if (stored?.Find(own.Id) is { } listed && listed.Member.Peer != own.Peer && recorded?.Contains(own) != false)
+        {
+            former = [.. stored.Members.Select(member => member.Member)];
+        }
+
         return [.. options.SpecifiedAddresses.Except(former)];
     }
 

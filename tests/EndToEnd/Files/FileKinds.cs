@@ -25,6 +25,7 @@ internal static partial class FileKinds
         .. "lock pid probe audit.jsonl drained first-write configuration.index log.synced log.committed".Split(' '),
         .. "log/spare.tmp damaged.N before-epoch-N backups backup-journal backup-recipients.shaN".Split(' '),
         .. "leaderless.made leaderless.history leaderless/log.synced leaderless/log/spare.tmp".Split(' '),
+        "members.last",
         AccessJournal,
         .. InBothStores("IDENTITY LOCK LOG LOG.old.N OPTIONS-N N.log"),
     ];

@@ -42,26 +42,10 @@ public sealed class ClusterJoinTests
     }
 
     [Fact]
-    public async Task Majority_starts_a_cluster_once_the_node_to_join_responds()
+    public async Task First_start_waits_until_all_members_respond()
     {
         var log = new LogLines();
         var found = FindAsync(_members[2], log);
-        await log.WhenLoggedAsync("a response from n1, n2, which");
-
-        await using var first = await TestNode.StartAsync(_members[0], _members);
-
-        Assert.Null(await found);
-    }
-
-    [Fact]
-    public async Task Node_that_is_to_join_itself_waits_for_nobody() =>
-        Assert.Null(await FindAsync(_members[0], new LogLines()));
-
-    [Fact]
-    public async Task First_start_all_waits_until_all_members_respond()
-    {
-        var log = new LogLines();
-        var found = FindAsync(_members[2], log, ("first-start", "all"));
         await using var first = await TestNode.StartAsync(_members[0], _members);
         await log.WhenLoggedAsync("a response from n2, which");
 
@@ -69,10 +53,6 @@ public sealed class ClusterJoinTests
 
         Assert.Null(await found);
     }
-
-    [Fact]
-    public async Task First_start_majority_waits_for_nobody() =>
-        Assert.Null(await FindAsync(_members[2], new LogLines(), ("first-start", "majority")));
 
     [Theory]
     [InlineData("raft", 1, "no room")]
@@ -179,7 +159,7 @@ public sealed class ClusterJoinTests
         );
     }
 
-    private Task<Uri?> FindAsync(Member self, LogLines log, params (string, string)[] specified) =>
+    private Task<Uri?> FindAsync(Member self, LogLines log) =>
         ClusterSearch.FindAsync(
             new NodeOptions
             {
@@ -190,8 +170,6 @@ public sealed class ClusterJoinTests
                 Members = _members,
                 Join = [_members[0].Url],
                 ClusterId = TestNode.ClusterId,
-                FirstStart = specified.Contains(("first-start", "all")) ? FirstStart.All : FirstStart.Majority,
-                SpecifiedValues = [.. specified],
             },
             TimeProvider.System,
             log,

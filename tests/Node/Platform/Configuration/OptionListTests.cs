@@ -11,7 +11,7 @@ public sealed class OptionListTests
     [InlineData("etcd-max-request", "1536KiB")]
     [InlineData("etcd-version", "3.5.24")]
     [InlineData("log-level", "info")]
-    [InlineData("first-start", "majority")]
+    [InlineData("first-start", "all")]
     public void Help_has_the_default_as_it_would_be_specified(string name, string text) =>
         Assert.EndsWith(
             $"(default {text})",
