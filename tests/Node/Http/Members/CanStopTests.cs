@@ -153,7 +153,7 @@ public sealed class CanStopTests : IAsyncDisposable
         Assert.Equal(503, await StatusAsync(Leader, Redundant));
         await ExpectAsync("node can-stop n3", ExitCodes.PreconditionFailed, "that n4 has coordinated");
         await ExpectAsync("node can-stop n4", ExitCodes.Ok, "n4 can be stopped");
-        await Leader.DoAsync("DELETE /v1/members/n4");
+        await Leader.DoAsync("DELETE /v1/members/n4?dead=true");
         await Leader.DoAsync(Redundant);
     }
 
@@ -196,13 +196,13 @@ public sealed class CanStopTests : IAsyncDisposable
     }
 
     [Fact, Long]
-    public async Task Replacing_a_dead_member_under_strict_removal_needs_dead()
+    public async Task Replacing_an_unreachable_member_needs_dead()
     {
-        await StartThreeAsync("--strict-removal");
+        await StartThreeAsync("");
         await Leader.DoAsync("PUT /v1/tables/notes {'leaderless':{}}");
         await Leader.DoAsync(Redundant);
         await _nodes[2].StopAsync();
-        var successor = Start(3, "--strict-removal");
+        var successor = Start(3, "");
         await AwaitVotersAsync("n1 n2 n3 n4");
         var replace = $"member replace n3 n4 {successor.Url} {successor.Self.Peer}";
 
@@ -213,6 +213,31 @@ public sealed class CanStopTests : IAsyncDisposable
         await ExpectAsync($"{replace} --dead", ExitCodes.Ok, "n4");
         Assert.Equal("n1 n2 n4", VotersIn(await Leader.DoAsync("GET /v1/members")));
         await successor.DoAsync(Redundant);
+    }
+
+    [Theory, Essential]
+    [InlineData("{}")]
+    [InlineData("{'n':3,'partitions':4}")]
+    public async Task Unreachable_member_stays_until_it_is_declared_dead(string leaderless)
+    {
+        await StartThreeAsync("");
+        await Leader.DoAsync($"PUT /v1/tables/notes {{'leaderless':{leaderless}}}");
+        await Leader.DoAsync(Redundant);
+        var listed = (await Leader.DoAsync("POST /v3/cluster/member/list {}")).Json.GetProperty("members");
+        var etcdId = listed.EnumerateArray().Single(one => one.GetProperty("name").ValueEquals("n3")).GetProperty("ID");
+        await _nodes[2].StopAsync();
+
+        // A demotion loses no row, and is no way around the declaration.
+        await Leader.DoAsync("PATCH /v1/members/n3 {'role':'learner'}");
+        var refused = await Leader.UntilAsync(
+            "DELETE /v1/members/n3",
+            answer => answer.Status == 200 || answer.Text.Contains("--dead", StringComparison.Ordinal)
+        );
+
+        Assert.Equal((409, "not-applied"), (refused.Status, refused.Outcome));
+        Assert.Equal(503, await StatusAsync(Leader, $"POST /v3/cluster/member/remove {{'ID':'{etcdId}'}}"));
+        var removed = await Leader.DoAsync("DELETE /v1/members/n3?dead=true");
+        Assert.Contains("without transferring its rows", removed.Text, StringComparison.Ordinal);
     }
 
     private static async Task<int> StatusAsync(HostedNode node, string request) =>
