@@ -138,7 +138,7 @@ public sealed record LastStart
         }
         else if (TlsClientRequired && !(TlsClientCa is UnknownPath ? next.TlsClientRequired : next.Authenticates))
         {
-            // Tokens may replace the certificates, but not at the first start on restored data, which easily forgets them.
+            // Tokens may replace the certificates, but not at the first start on restored data.
             yield return "--tls-client-required";
         }
     }

@@ -21,7 +21,7 @@ internal sealed partial class BackupLocation
     /// those beside them.
     /// </summary>
     /// <param name="needsOlder">
-    /// Whether the listing of <see cref="ReadChainAsync"/> is too short. Old files may have writes that a rollback lost.
+    /// Whether the listing of <see cref="ReadChainAsync"/> is too short: old files may have rolled-back writes.
     /// </param>
     public async Task<List<LaterFile>> LaterFilesAsync(Incarnation own, bool needsOlder)
     {

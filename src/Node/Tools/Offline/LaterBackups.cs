@@ -32,7 +32,7 @@ internal sealed class LaterBackups : IDisposable
     private int _failures;
 
     /// <param name="folder">The restored rows. They stay open until this is disposed.</param>
-    /// <param name="listedUpTo">The revision up to which they have all of the incarnation's writes and timelines.</param>
+    /// <param name="listedUpTo">The revision up to which they have all writes and all timelines.</param>
     /// <param name="replayed">The timelines of the files that have taken them further.</param>
     /// <param name="scratch">Where a full backup without an <see cref="AccessSummary"/> is unpacked.</param>
     public LaterBackups(
@@ -87,15 +87,24 @@ internal sealed class LaterBackups : IDisposable
     }
 
     /// <summary>Reads the rows of a node that is stopped.</summary>
-    public void ReadStore(string folder, string history)
+    public void ReadStore(SurvivingStore store, string history)
     {
-        if (Access.Credentials.Count > 0 && Try(() => RowStore.Inspect(folder, AccessSummary.Of)) is { } summary)
+        try
         {
+            var summary = RowStore.Inspect(store.Folder, AccessSummary.Of);
             var reach = new Reach(history, Branch: null, new Timelines(summary.Timelines, summary.Revision));
             if (!IsOfAnotherCluster(reach.Timelines) && !Access.Judged.Has(reach, summary.Revision))
             {
                 Judge(summary, reach);
                 Access.KnowUpTo(history, summary.Revision, UnixTime.FromMicroseconds(summary.Time));
+            }
+        }
+        catch (StorageException failed)
+        {
+            if (Access.Credentials.Count > 0 && store.Position.Revision > _rows.Position.Revision)
+            {
+                Access.IsIncomplete = true;
+                _warn($"REVOKED TOKENS MAY WORK AGAIN: {store.Folder} has later rows, but {failed.Reason}");
             }
         }
     }
@@ -252,8 +261,8 @@ internal sealed class LaterBackups : IDisposable
         && own != theirs;
 
     /// <summary>
-    /// Whether the restored history was not at a file's revision at its time. Nothing else tells a rolled-back cluster's
-    /// files apart if their headers list no timelines.
+    /// Whether the restored history was not at a file's revision at its time. Nothing else tells the files of a
+    /// rolled-back cluster apart if their headers list no timelines.
     /// </summary>
     private bool IsOfUnnamedBranch(LaterFile file)
     {

@@ -39,7 +39,7 @@ internal static class RecoveredAccess
         {
             foreach (var store in folder.Stores)
             {
-                later.ReadStore(store.Folder, OwnerOf(folder.Identity!).History);
+                later.ReadStore(store, OwnerOf(folder.Identity!).History);
             }
         }
 
