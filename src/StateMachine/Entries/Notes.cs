@@ -14,7 +14,7 @@ namespace RaftCluster.StateMachine;
 /// id-offsets     the earlier offsets, each after the last id that it was used for
 /// offset-keys    that keys which are generated from revisions get that offset too
 /// gaps           the revisions that restores have skipped: see <see cref="RevisionGaps"/>
-/// skipped-to     the end of such a gap, up to state version 10
+/// skipped-to     the end of a gap of state version 7 to 10, whose revisions stay readable
 /// timelines      which leader made which revisions: see <see cref="Timelines"/>
 /// fork NAME      what a restore or a recovery leaves for a later one: the revisions that it has judged
 /// lease-clock    how far the leaders have counted the leases: see <see cref="LeaseCheckpoint"/>
@@ -44,8 +44,6 @@ public static class Notes
     internal static ReadOnlySpan<byte> OffsetKeys => "offset-keys\0"u8;
 
     internal static ReadOnlySpan<byte> Gaps => "gaps"u8;
-
-    internal static ReadOnlySpan<byte> SkippedTo => "skipped-to"u8;
 
     internal static ReadOnlySpan<byte> Evicted => "evicted"u8;
 
@@ -84,6 +82,10 @@ public static class Notes
 
         return IdOffsetOf(rows);
     }
+
+    /// <summary>The end of the last revisions that a restore has skipped; 0 if it has skipped none.</summary>
+    public static long SkippedToOf(IRowReader rows) =>
+        Math.Max(rows.Gaps.Last.End, ReadNumber(rows.ReadNote("skipped-to"u8)));
 
     /// <summary>Encodes the transaction that skips ahead to a revision, and adds a <see cref="RevisionGap"/>.</summary>
     public static byte[] EncodeSkip(long end, long shared)

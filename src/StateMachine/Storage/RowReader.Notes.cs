@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace RaftCluster.StateMachine.Storage;
 
 /// <content>
@@ -8,7 +6,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// </content>
 internal sealed partial class RowReader
 {
-    public RevisionGaps Gaps => view.RevisionGaps ??= ReadGaps();
+    public RevisionGaps Gaps => view.RevisionGaps ??= RevisionGaps.Decode(ReadNote(Notes.Gaps));
 
     /// <summary>Reads a note; empty if there is none.</summary>
     public byte[] ReadNote(ReadOnlySpan<byte> name)
@@ -37,24 +35,5 @@ internal sealed partial class RowReader
             _iterators.Remove(cursor);
             cursor.Dispose();
         }
-    }
-
-    private RevisionGaps ReadGaps()
-    {
-        var gaps = RevisionGaps.Decode(ReadNote(Notes.Gaps));
-        var end = Notes.ReadNumber(ReadNote(Notes.SkippedTo));
-        if (end <= view.Floor)
-        {
-            return gaps;
-        }
-
-        // Up to state version 10, only the end of the last gap was recorded. The change log shows its start.
-        using var log = view.OpenCursor(
-            Family.Changes,
-            CountIndex.KeyOfChange(view.Floor),
-            CountIndex.KeyOfChange(end)
-        );
-        var after = log.Last() ? BinaryPrimitives.ReadInt64BigEndian(log.Key) : view.Floor;
-        return new RevisionGaps(gaps.Listed.Insert(0, new RevisionGap(after, end, Shared: after, Time: 0)));
     }
 }

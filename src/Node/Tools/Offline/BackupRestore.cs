@@ -110,7 +110,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var access = await JudgeAccessAsync(chain, location, rowsFolder, Path.Combine(folder.Path, "later"));
         var identity = NewIdentity(last, access.Newest);
         var now = TimeProvider.System.GetUtcNow();
-        var raisedTo = SkipRevisions(rowsFolder, last, now);
+        var raisedTo = SkipRevisions(rowsFolder, access.Newest ?? last, now);
         Store(rowsFolder, access);
 
         // 4. Delete the rows that have expired since the backup. "start" is the position of the rows after that.
@@ -137,10 +137,10 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     }
 
     /// <summary>Continues above the old cluster's revisions. It must come before any other write.</summary>
-    private static long SkipRevisions(string folder, BackupHeader last, DateTimeOffset now)
+    private static long SkipRevisions(string folder, BackupHeader newest, DateTimeOffset now)
     {
         using var rows = RowStore.Open(folder);
-        var (target, transactions) = RevisionRaise.Skip(rows, shared: rows.Applied.Revision, last.Position, now);
+        var (target, transactions) = RevisionRaise.Skip(rows, shared: rows.Applied.Revision, newest.Position, now);
         RevisionRaise.Apply(rows, transactions);
         return target;
     }

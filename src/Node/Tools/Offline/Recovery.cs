@@ -380,14 +380,15 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
 
         // Losing writes must not bring back a revoked token. An entry before those changes would hide them from a
         // recovery that is repeated after a crash, so they share the entry that skips revisions.
-        var (raisedTo, skip) = RevisionRaise.Skip(storage.Rows, trial.Unchanged, storage.Rows.Applied, now);
+        var latest = Access!.Newest?.Position ?? storage.Rows.Applied;
+        var (raisedTo, skip) = RevisionRaise.Skip(storage.Rows, trial.Unchanged, latest, now);
         await RevisionRaise.AppendAsync(storage.Rows, storage.Log, [.. skip, .. trial.LostAccessChanges]);
         if (trial.LostAccessChanges is [_, ..])
         {
             storage.Rows.OnAccessChangesRepeated();
         }
 
-        foreach (var entry in Access!.Entries())
+        foreach (var entry in Access.Entries())
         {
             await RevisionRaise.AppendAsync(storage.Rows, storage.Log, entry);
         }

@@ -116,7 +116,7 @@ internal static class RestoredDeadlines
         (long Deadline, bool IsRenewed) DeadlineOf(long id, LeaseRecord lease)
         {
             var deadline = RowDeadlines.Of(view, id) is { } sincePut
-                ? OnLeaseClock(sincePut / 1000)
+                ? OnLeaseClock(sincePut.Time / 1000)
                 : oldEpochs.Max(epoch => LeaseCheckpoint.DeadlineOf(view, id, epoch));
             if (aliveAt is not { } seenAt)
             {

@@ -273,7 +273,7 @@ public sealed class BackupSource(
         }
 
         // An increment has consecutive revisions, so it can't cross those that a restore has skipped.
-        var oldest = Math.Max(view.OldestRevision, view.Gaps.Last.End);
+        var oldest = Math.Max(view.OldestRevision, Notes.SkippedToOf(view));
 
         // There is no revision 0, so a history that begins with revision 1 is complete.
         var hasWholeHistory = since <= 0 && oldest <= 1;
