@@ -16,8 +16,8 @@ public abstract partial record Operation
     /// Such an operation must be alone in its transaction, and needs a later entry format.
     /// </param>
     /// <remarks>
-    /// Raising serves clients of etcd, which know only revisions. Example: a client has watched etcd up to 900, and moves
-    /// to a cluster at revision 500. New changes would reuse 501 to 900, and the client would miss them. So an import
+    /// Raising serves clients of etcd, which know only revisions. Example: a client has watched etcd up to 900, and
+    /// moves to a cluster at 500. New changes would reuse 501 to 900, and the client would miss them. So an import
     /// from etcd raises the revision. The client gets "compacted", and reads again.
     /// </remarks>
     public sealed record Compact(long Revision, bool Raises = false) : Operation(SystemTables.Tables)

@@ -24,8 +24,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     public long Revision => position.Revision + 1;
 
     /// <summary>
-    /// The id of a lease, or the fence, that this transaction creates. A restore or a recovery uses revisions again, so
-    /// it sets an offset that lifts these numbers above all that the old cluster gave out.
+    /// The id of a lease, or the fence, that this transaction creates. A start on a disk snapshot uses revisions again,
+    /// so an offset lifts these numbers above all that were given out before.
     /// </summary>
     public long NewId => Revision + rows.IdOffset;
 

@@ -2,7 +2,7 @@ namespace RaftCluster.Node.Core.Consistency;
 
 /// <summary>
 /// Identifies a history: one cluster's sequence of revisions, from its creation or its last restore on. A restored
-/// cluster may give out the same revisions again for other writes, so revisions are comparable only within one history.
+/// cluster may lack writes that a client has seen, so revisions are comparable only within one history.
 /// </summary>
 /// <param name="Epoch">1 at first, and one more after each restore or recovery.</param>
 public readonly record struct History(ulong ClusterId, int Epoch)
