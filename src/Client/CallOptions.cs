@@ -120,9 +120,9 @@ public sealed record WriteOptions
     public string? Resolve { get; init; }
 
     /// <summary>
-    /// For a table without a leader: the time since the start of an earlier call that may have made this same write;
-    /// null if there was none. If another write may have followed that call, this one does nothing, and its outcome is
-    /// unknown.
+    /// The time since the start of an earlier call that may have made this same write; null if there was none. This
+    /// call does nothing, and its outcome is unknown, if the outcome under its idempotency key may have been evicted
+    /// since. In a table without a leader, the same holds if another write may have followed that call.
     /// </summary>
     public TimeSpan? RepeatsAfter { get; init; }
 

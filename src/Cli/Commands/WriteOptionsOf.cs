@@ -89,7 +89,8 @@ internal sealed class WriteOptionsOf
     internal WriteOptions From(CommandContext context)
     {
         var match = context.Parsed.GetValue(_ifMatch);
-        context.IdempotencyKey = context.Parsed.GetValue(_key) ?? Guid.CreateVersion7().ToString("N");
+        var now = context.Terminal.Time.GetUtcNow();
+        context.IdempotencyKey = context.Parsed.GetValue(_key) ?? GeneratedKey.At(now);
         return new WriteOptions
         {
             When = match == Precondition.None ? context.Parsed.GetValue(_ifNoneMatch) : match,
@@ -99,6 +100,7 @@ internal sealed class WriteOptionsOf
             Idempotency = context.Parsed.GetValue(_key) is null
                 ? Idempotency.NewKey(context.IdempotencyKey)
                 : Idempotency.Key(context.IdempotencyKey),
+            RepeatsAfter = now - GeneratedKey.TimeOf(context.Parsed.GetValue(_key)),
         };
     }
 

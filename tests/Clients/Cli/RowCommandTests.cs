@@ -503,6 +503,15 @@ public sealed class RowCommandTests : IAsyncLifetime
             await json.RunAsync("put", "a", "v", "--json", "--idempotency-key", "k2")
         );
         Assert.Equal("k2", JsonElement.Parse(json.Error).GetProperty("idempotencyKey").GetString());
+
+        // The node needs the age of that retry, in case it has evicted the outcome.
+        var before = _node.Requests.Count;
+        await Prompt().RunAsync("put", "a", "v", "--idempotency-key", key);
+        Assert.StartsWith(
+            "true; age=",
+            _node.Requests.ElementAt(before).Headers["Idempotency-Repeat"],
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

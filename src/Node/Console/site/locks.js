@@ -3,7 +3,7 @@
 import { exact, newKey, pathOf, readFreshOrLocal, whole } from './api.js';
 import { confirm } from './dialog.js';
 import { command, field, h } from './dom.js';
-import { many, moment, number } from './format.js';
+import { many, moment } from './format.js';
 import { plain } from './json.js';
 import { action, form, grid, hashOf, head, input, lifetime, muted, named, pager, staleNotice } from './parts.js';
 import { raftctl, visible } from './shell.js';
@@ -29,7 +29,7 @@ export function mount(root) {
         class: 'wraps',
         cell: lock => visible(lock.guard.map(each => `${each.table} ${each.prefix}`).join(', ')) || '–',
       },
-      { name: 'Fence', class: 'number', cell: lock => number(lock.fence) },
+      { name: 'Fence', class: 'number', cell: lock => String(lock.fence ?? '') },
       { name: 'Waiting', class: 'number', cell: lock => many(lock.waiting, 'client') },
       {
         name: 'Actions',

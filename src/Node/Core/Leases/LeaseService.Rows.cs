@@ -101,7 +101,7 @@ public sealed partial class LeaseService
     /// <returns>Whether a lease waits for the clock.</returns>
     private bool ApplyRowDeadlines(Tenure tenure)
     {
-        var (timeOfDay, now) = (_consensus.UnixNow, Now);
+        var (timeOfDay, now) = (Overdue.Passed, Now);
         var clock = _consensus.Clock as ClusterClock;
         var (isSettled, jumps) = (clock?.IsSettled ?? true, clock?.Jumps ?? 0);
         var hasJumped = jumps > tenure.ClockJumps;

@@ -26,9 +26,10 @@ internal sealed class OverdueRows(IConsensus consensus, IStateMachine store)
     private volatile Search _last = new(Index: -1, Time: 0, NoneBefore: 0);
 
     /// <summary>False if <see cref="MayAffect"/> is false for every transaction. It reads nothing.</summary>
-    public bool MayAffectAny => consensus.HasBacklog || WriteTime >= _last.BoundAt(store.Applied.Index);
+    public bool MayAffectAny => consensus.HasBacklog || Passed >= _last.BoundAt(store.Applied.Index);
 
-    private long WriteTime => consensus.UnixNow - Delay;
+    /// <summary>The deadlines up to this time have certainly passed, whichever node's clock has set them.</summary>
+    public long Passed => consensus.UnixNow - Delay;
 
     /// <summary>Makes a view leave out the overdue rows, and returns it. A failure disposes of it.</summary>
     public IRowReader HideIn(IRowReader view)
@@ -36,7 +37,7 @@ internal sealed class OverdueRows(IConsensus consensus, IStateMachine store)
         try
         {
             // Without a leader no deletion is on its way.
-            var time = consensus.Leadership.Leader is null ? consensus.UnixNow : WriteTime - Delay;
+            var time = consensus.Leadership.Leader is null ? consensus.UnixNow : Passed - Delay;
             if (HasAny(view, time))
             {
                 view.HideExpired(time);
@@ -53,7 +54,7 @@ internal sealed class OverdueRows(IConsensus consensus, IStateMachine store)
 
     /// <summary>Whether a lease is too late for its first renewal.</summary>
     public bool Has(IRowReader view, long id) =>
-        WriteTime is var time && HasAny(view, time) && RowDeadlines.Of(view, id)?.Time <= time;
+        Passed is var time && HasAny(view, time) && RowDeadlines.Of(view, id)?.Time <= time;
 
     /// <summary>On the leader: whether a transaction needs <see cref="LeaseService.EndOverdueAsync"/> first.</summary>
     public bool MayAffect(ReadOnlyMemory<byte> transaction) =>
@@ -63,7 +64,7 @@ internal sealed class OverdueRows(IConsensus consensus, IStateMachine store)
     public HashSet<RowDeadline> MetBy(ReadOnlySpan<byte> transaction)
     {
         using var view = store.Read();
-        var time = WriteTime;
+        var time = Passed;
 
         // A follower of a later release may forward a format that this code can't read, and that the proposer rejects.
         return HasAny(view, time) && EntryCodec.FormatOf(transaction) <= EntryCodec.Format
