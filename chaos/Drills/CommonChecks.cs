@@ -6,7 +6,7 @@ namespace RaftCluster.Chaos.Drills;
 internal static class CommonChecks
 {
     /// <summary>What the production profile turns on. An option can turn each of them off again.</summary>
-    private static readonly string[] _strict = ["strict-removal", "strict-addresses", "unique-ids"];
+    private static readonly string[] _strict = ["unique-ids"];
 
     public static async Task RunAsync(Drill drill)
     {

@@ -196,14 +196,13 @@ internal static class MemberProcedures
         {
             var others =
                 host.Role == HostRole.Voter ? $"--members {members} --first-start never" : drill.JoinOption(host);
-            host.Start(host.Unit.Without("--join").With(others).Plus(page["--strict-addresses=false"].Text));
+            host.Start(host.Unit.Without("--join").With(others));
         }
 
         _ = page.Says("Start the other nodes with the new `--join`");
         await drill.ReadyAsync(drill.Hosts);
         await drill.MembersAsync();
         _ = await drill.Operator.RunAsync(page["raftctl status"].Plus(Access.AsOperator));
-        await drill.RestartAllAsync(unit => unit.Without("--strict-addresses"));
         _ = page.Says("run `raftctl site add` again");
         await drill.OtherSite.LinkAsync();
     }

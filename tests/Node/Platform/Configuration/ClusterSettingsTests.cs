@@ -7,7 +7,7 @@ public sealed class ClusterSettingsTests
     [Theory]
     [InlineData("--replace-dead-voters 600s", "replace-dead-voters 10m", true)]
     [InlineData("--max-value 2048", "max-value 2KiB", true)]
-    [InlineData("--profile production", "strict-removal on;strict-addresses on;" + "unique-ids on", true)]
+    [InlineData("--profile production", "unique-ids on", true)]
     [InlineData("--webhook-allow b.example,a.example", "webhook-allow a.example,b.example", true)]
     [InlineData("--snapshot-rate 1MiB", "snapshot-rate 1MiB", false)]
     [InlineData("--idempotency-keep 1440m --priority 7 --log-level debug", "", false)]
