@@ -58,12 +58,6 @@ public sealed record ConsensusOptions
     /// <summary>How often an idle leader sends a heartbeat: well below <see cref="ElectionTimeout"/>.</summary>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>
-    /// How many entries a member may lack and still count as caught up. Changes of the members check it, before a
-    /// learner gets a vote and when they count the healthy voters.
-    /// </summary>
-    public long CaughtUpWithin { get; init; } = 1000;
-
     /// <summary>How long a learner must have been caught up before it is promoted automatically.</summary>
     public TimeSpan PromotionAfter { get; init; } = TimeSpan.FromSeconds(1);
 

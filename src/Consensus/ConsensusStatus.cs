@@ -56,6 +56,12 @@ public sealed record MemberStatus(
     /// <summary>The free disk space that it reported last; null when this node does not lead.</summary>
     public PeerDiskSpace? DiskSpace { get; init; }
 
+    /// <summary>
+    /// Whether it needs no snapshot and lacks so little that commits would not wait for it; null when this node does
+    /// not lead.
+    /// </summary>
+    public bool? HasCaughtUp { get; init; }
+
     /// <summary>The member from which a read replica gets the log. Only the leader knows.</summary>
     public string? FedBy { get; init; }
 

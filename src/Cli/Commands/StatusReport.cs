@@ -163,10 +163,14 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
         get
         {
             var (working, voters) = Voters;
-            var spare = (working - ((voters / 2) + 1)) switch
+            var quorum = (voters / 2) + 1;
+
+            // A voter that is far behind or low on disk space can't stand in for one that fails.
+            var reliable = Views.Where(view => !IsImpaired(view)).Select(ExaminedNode.WithoutReport);
+            var spare = (ExaminedNode.CountVoters([.. reliable]).Working - quorum) switch
             {
-                < 0 => ", which is not a majority",
-                0 => voters > 1 ? ", and no more can fail" : "",
+                _ when working < quorum => ", which is not a majority",
+                <= 0 => voters > 1 ? ", and no more can fail" : "",
                 var more => $", and {more} can fail",
             };
             return voters == 0
@@ -188,6 +192,9 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
         );
 
     private (int Working, int All) Voters => ExaminedNode.CountVoters([.. Views.Select(ExaminedNode.WithoutReport)]);
+
+    private bool IsImpaired(NodeView view) =>
+        Redundancy?.Problems.Any(why => why.Node == view.Id && why.Code is "member-unavailable" or "disk-low") == true;
 
     /// <summary>Describes how the nodes' versions differ; null if they don't.</summary>
     internal string? VersionSkew

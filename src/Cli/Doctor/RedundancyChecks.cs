@@ -22,7 +22,7 @@ internal static class RedundancyChecks
         return problem.Code switch
         {
             // Other checks report these, with their causes.
-            "member-unavailable" or "link-down" or "too-few-voters" => null,
+            "member-unavailable" or "link-down" or "disk-low" or "too-few-voters" => null,
             "replica-incomplete"
                 when nodes.Any(node => node.Name == problem.Node && node.Report?.Copies?.Incomplete > 0) => null,
             "repairing" => new(Severity.Critical, Check, Node: null, problem.Detail, $"{Wait} {placement}"),

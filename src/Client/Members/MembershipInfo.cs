@@ -64,6 +64,12 @@ public sealed record ListedMember
     /// <summary>How many entries it lacks.</summary>
     public long? Lag { get; init; }
 
+    /// <summary>
+    /// Whether it needs no snapshot, and lacks so little of the log that commits would not wait for it; null if the
+    /// leader does not say.
+    /// </summary>
+    public bool? CaughtUp { get; init; }
+
     /// <summary>The milliseconds since the member last responded to the leader; null if it never has.</summary>
     public double? LastContactMs { get; init; }
 

@@ -84,7 +84,7 @@ internal sealed class HandOver(
             var bestFirst = peers
                 .Where(peer => peer.IsRemote)
                 .OrderByDescending(IsReachable)
-                .ThenByDescending(peer => log.LastIndex - peer.MatchIndex(term) <= options.CaughtUpWithin)
+                .ThenByDescending(peer => peer.HasCaughtUp(log, term))
                 .ThenBy(peer => peer.DiskHealth)
                 .ThenBy(peer => peer.DiskSpace is { IsLow: true })
                 .ThenByDescending(peer => PriorityOf?.Invoke(peer.Member.Id))

@@ -211,7 +211,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         OldCopies = new OldCopyDetector(options, Callers, Forks, stop, time);
         Claim = new NameClaim(options, Callers, Forks, RollbackDetector, linkTo, stop, time, logger);
         ConfigurationWatch = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
-        var membershipRules = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin)
+        var membershipRules = new MembershipRules(contactTimeout: timeout * 2)
         {
             ReplaceAfter = options.ReplaceDeadVotersAfter,
         };

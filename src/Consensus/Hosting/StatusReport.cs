@@ -187,6 +187,7 @@ internal sealed class StatusReport(
             {
                 StateVersion = options.StateVersion,
                 DiskHealth = disk.Verdict.Health,
+                HasCaughtUp = leads ? true : null,
             };
         }
 
@@ -204,13 +205,14 @@ internal sealed class StatusReport(
         else if (peer is null)
         {
             // This leader has no link to the member yet.
-            status = new MemberStatus(configured, MatchIndex: 0, LastContact: null);
+            status = new MemberStatus(configured, MatchIndex: 0, LastContact: null) { HasCaughtUp = false };
         }
         else
         {
             status = new MemberStatus(configured, peer.MatchIndex(term), peer.LastContact, peer.Snapshots?.Progress)
             {
                 DiskSpace = peer.DiskSpace,
+                HasCaughtUp = peer.HasCaughtUp(log, term),
                 FedBy = peer.StreamIn(term)?.FedBy,
             };
         }

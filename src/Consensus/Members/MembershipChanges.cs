@@ -200,6 +200,7 @@ internal sealed partial class MembershipChanges(
         var match = peer.MatchIndex(term);
         return new MemberHealth(peer.LastContact, Lag: Math.Max(0, log.LastIndex - match), match)
         {
+            IsBehind = peer.IsRemote && !peer.HasCaughtUp(log, term),
             IsRecovering = peer.Recovery != RecoveryStage.Done,
             HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
             IsStalled = peer.DiskHealth == DiskHealth.Stalled,

@@ -8,6 +8,9 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <param name="Match">The last index that it has; 0 when it has no entry of this log, or waits for a snapshot.</param>
 internal readonly record struct MemberHealth(TimeSpan? LastContact, long Lag, long Match = 1)
 {
+    /// <summary>Whether it lacks so much that a commit which needs it would have to wait.</summary>
+    public bool IsBehind { get; init; }
+
     /// <summary>Whether it began with an empty folder or lost its log, and would give no vote yet.</summary>
     public bool IsRecovering { get; init; }
 
@@ -72,12 +75,11 @@ internal abstract record MembershipDecision
 /// can't be elected. A change after which the cluster could not commit is rejected.
 /// </summary>
 /// <param name="contactTimeout">How long a member may be silent before it counts as unreachable.</param>
-/// <param name="maxLag">How many entries a member may lack and still count as caught up.</param>
 /// <remarks>
 /// A configuration also has the cluster's state version: the newest format of log entries that a leader may write. So
 /// raising it, after all nodes were upgraded, is decided here too.
 /// </remarks>
-internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxLag)
+internal sealed partial class MembershipRules(TimeSpan contactTimeout)
 {
     /// <summary>
     /// How long a member must be silent to count as dead: longer than a usual restart, and shorter than a request's
@@ -115,15 +117,14 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
     }
 
     /// <summary>
-    /// Whether a member counts for commits and for elections: it responds, lacks at most <c>maxLag</c> entries, and
-    /// would vote, which one that is being rebuilt does not. The leader itself is always healthy.
+    /// Whether a member counts for commits and for elections: it responds, has caught up, and would vote, which one
+    /// that is being rebuilt does not. The leader itself is always healthy.
     /// </summary>
     public bool IsHealthy(MembershipView view, string id) =>
         id == view.Leader
         || (
             Responds(view, id)
-            && view.HealthOf(id) is { IsRecovering: false, IsStalled: false, Match: > 0 } health
-            && health.Lag <= maxLag
+            && view.HealthOf(id) is { IsRecovering: false, IsStalled: false, IsBehind: false, Match: > 0 }
         );
 
     /// <summary>Whether a member responded a moment ago, and no request to it has failed since.</summary>
@@ -289,8 +290,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout, long maxL
 
         return Reject(
             MembershipRejection.LearnerBehind,
-            $"{old.Id} can't be promoted to voter yet: {Describe(view, old.Id)}; it may be at most {maxLag} entries "
-                + "behind"
+            $"{old.Id} can't be promoted to voter yet: {Describe(view, old.Id)}; it must catch up first"
         );
     }
 

@@ -2,6 +2,7 @@ using System.Net;
 using DotNext.IO;
 using DotNext.Net.Cluster;
 using DotNext.Net.Cluster.Consensus.Raft;
+using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
@@ -20,6 +21,12 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// </remarks>
 internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider time) : IRaftClusterMember, IDisposable
 {
+    /// <summary>How many entries a member may lack and count as caught up.</summary>
+    private const long MaxLagEntries = 1000;
+
+    /// <summary>The same in bytes: a few times what a healthy member has in flight under load.</summary>
+    private const long MaxLagBytes = 4L * AppendWindow.MaxBytes;
+
     /// <summary>A member with a troubled disk repeats its report several times within this time.</summary>
     private static readonly TimeSpan _diskReportLife = TimeSpan.FromSeconds(3);
 
@@ -158,6 +165,22 @@ internal sealed class PeerMember(Member member, IPeerLink? link, TimeProvider ti
 
     /// <summary>Whether it is being rebuilt or gets a snapshot, and so can't stand in for another voter.</summary>
     public bool IsCatchingUp => Recovery != RecoveryStage.Done || Snapshots?.Progress is not null;
+
+    /// <summary>Whether a leader can expect it to acknowledge new entries, as far as its replies show.</summary>
+    public bool HelpsToCommit =>
+        _status != ClusterMemberStatus.Unavailable && Snapshots?.Progress is null && DiskHealth != DiskHealth.Stalled;
+
+    /// <summary>
+    /// Whether a commit that needs this remote member would not have to wait for it: it needs no snapshot, and lacks
+    /// few entries and few bytes of the leader's log. Membership changes, the choice of a successor and the decision
+    /// whether a node may be stopped all depend on this.
+    /// </summary>
+    public bool HasCaughtUp(IRaftLog log, long term) =>
+        MatchIndex(term) is > 0 and var match
+        && Snapshots?.Progress is null
+        && match + 1 >= log.FirstIndex
+        && log.LastIndex - match <= MaxLagEntries
+        && log.BytesFrom(match + 1) <= MaxLagBytes;
 
     /// <summary>Called when the member is added to the library's list of voters.</summary>
     public void Attach(RaftNode to) => _node = to;

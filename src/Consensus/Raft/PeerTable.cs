@@ -58,23 +58,31 @@ internal sealed class PeerTable(Func<ConfiguredMember, PeerMember>? make = null)
 
     /// <summary>
     /// Finds the disk that limits commits: among the majority of voters with the most free space, the one with the
-    /// least. Null when none of that majority has reported its space.
+    /// least. A voter that is down has none, whatever it reported last. Null when none of that majority has reported
+    /// its space.
     /// </summary>
     public (string Node, PeerDiskSpace Room)? DiskSpaceOfMajority()
     {
         var voters = Voters;
-        var largestMinority = (voters.Length - 1) / 2;
+
+        // How many of the working voters a commit can do without.
+        var dispensable = (voters.Length - 1) / 2;
+        foreach (var voter in voters)
+        {
+            dispensable -= voter.HelpsToCommit ? 0 : 1;
+        }
+
         (string Node, PeerDiskSpace Room)? found = null;
         foreach (var voter in voters)
         {
-            if (voter.DiskSpace is not { } space)
+            if (voter is not { HelpsToCommit: true, DiskSpace: { } space })
             {
                 continue;
             }
 
-            // Skip the fullest disks, as long as they are a minority: commits do not need them. With 1, 5 and 9 GB
-            // free, the result is the voter with 5 GB.
-            var isNeededForMajority = CountWithAtMost(space) > largestMinority;
+            // Skip the fullest disks, as long as commits do not need them. With 1, 5 and 9 GB free, the result is the
+            // voter with 5 GB.
+            var isNeededForMajority = CountWithAtMost(space) > dispensable;
             if (isNeededForMajority && (found is null || HasLess(space, found.Value.Room)))
             {
                 found = (voter.Member.Id, space);
@@ -83,13 +91,13 @@ internal sealed class PeerTable(Func<ConfiguredMember, PeerMember>? make = null)
 
         return found;
 
-        // Counts the voters with no more free space than this. It runs for each write, so it must not allocate.
+        // Counts the working voters with no more free space. It runs for each write, so it must not allocate.
         int CountWithAtMost(PeerDiskSpace space)
         {
             var count = 0;
             foreach (var other in voters)
             {
-                count += other.DiskSpace is { } otherSpace && !HasLess(space, otherSpace) ? 1 : 0;
+                count += other is { HelpsToCommit: true, DiskSpace: { } free } && !HasLess(space, free) ? 1 : 0;
             }
 
             return count;

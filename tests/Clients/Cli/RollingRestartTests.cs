@@ -10,6 +10,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raftctl-restart-");
     private readonly Dictionary<string, Scripted> _nodes = [];
     private string _leader = "n1";
+    private bool _saysWhoHasCaughtUp = true;
     private int _stateVersion = UpgradeState.Floor;
 
     public async ValueTask InitializeAsync()
@@ -124,7 +125,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
     [InlineData("hung while idle", "n3 is unhealthy: the disk has not responded")]
     [InlineData("silent", "n3 is unhealthy: the leader n1 has had no contact with it for 12 s")]
     [InlineData("partitioned", "n3 can't connect to n1: timed out")]
-    [InlineData("behind", "n3 is 5000 entries behind")]
+    [InlineData("behind", "n3 has not caught up with the leader")]
     [InlineData("rebuilding", "n3 is being rebuilt: its log was damaged")]
     [InlineData("drained", "n3 is drained, and could not become the leader: run 'raftctl node undrain n3'")]
     [InlineData("learner", "2 of the 2 voters are needed to commit anything, and without n2 only 1 would be left")]
@@ -317,6 +318,28 @@ public sealed class RollingRestartTests : IAsyncLifetime
         Assert.Empty(Happened());
     }
 
+    [Theory]
+    [InlineData("member-unavailable", "n3 has not caught up with the leader", false)]
+    [InlineData("disk-low", "n3 is low on disk space", true)]
+    public async Task No_node_is_stopped_if_writes_would_not_go_on(string code, string detail, bool saysCaughtUp)
+    {
+        _saysWhoHasCaughtUp = saysCaughtUp;
+        var why = $$"""{"code":"{{code}}","detail":"{{detail}}","node":"n3"}""";
+        _ = _nodes["n1"]
+            .Node.On(
+                "GET",
+                "/v1/cluster/redundancy",
+                200,
+                $$"""{"problems":[{{why}}],"members":[{"id":"n2","reason":{{why}},"canStop":false}],"redundant":false,"degraded":true}"""
+            );
+        var prompt = Prompt();
+
+        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes"));
+
+        Assert.Contains($"n2 can't be restarted now: {detail}", prompt.Error, StringComparison.Ordinal);
+        Assert.Empty(Happened());
+    }
+
     [Fact]
     public async Task A_stranger_in_skip_is_wrong_usage()
     {
@@ -354,7 +377,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
     private string Members() =>
         $$"""
         {"cluster":"c","clusterId":"000000000000004d","epoch":1,"index":7,"term":2,"committed":true,"members":[{{string.Join(',', _nodes.Values.Select(node => $$"""
-        {"id":"{{node.Id}}","role":"{{(node.State == "learner" ? "learner" : "voter")}}","url":"{{node.Node.Url}}","peer":"127.0.0.1:2","lag":{{(node.State == "behind" ? 5000 : 0)}},"lastContactMs":1}
+        {"id":"{{node.Id}}","role":"{{(node.State == "learner" ? "learner" : "voter")}}","url":"{{node.Node.Url}}","peer":"127.0.0.1:2","lag":5,{{(_saysWhoHasCaughtUp ? $"\"caughtUp\":{(node.State == "behind" ? "false" : "true")}," : "")}}"lastContactMs":1}
         """))}}]}
         """;
 

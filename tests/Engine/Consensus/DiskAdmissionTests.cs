@@ -230,6 +230,27 @@ public sealed class DiskAdmissionTests : IDisposable
         Assert.Equal(areNamed ? low : [], leader.VotersLowOnSpace.Select(static one => one.Member.Id).Order());
     }
 
+    [Fact]
+    public async Task Disk_of_a_stopped_voter_is_not_free_space()
+    {
+        string? low = null;
+        await using var cluster = await TestCluster.StartAsync(
+            3,
+            options => options with { DiskSpace = () => _ample with { IsLow = options.Self.Id == low } }
+        );
+        var leader = await cluster.LeaderAsync(Cancellation);
+        var followers = cluster.Running.Except([leader.Status.Self.Id]).ToArray();
+        low = followers[0];
+        await leader.ProposeAsync(TestCluster.Put("told", ""), Durability.All, Cancellation);
+        Assert.Empty(leader.VotersLowOnSpace);
+
+        await cluster.StopAsync(followers[1]);
+
+        await Eventually.HoldsAsync("the low disk counts", () => leader.VotersLowOnSpace.Count > 0);
+        var answer = await leader.ProposeAsync(Encode(Append("k", 1)), Durability.Quorum, Cancellation);
+        Assert.Equal(low, Assert.IsType<Proposal.NoSpace>(answer).Node);
+    }
+
     private static Operation.Append Append(string key, int length) =>
         new(Table, Bytes(key), new byte[length], null, Transaction.MaximumComputedValueLength);
 

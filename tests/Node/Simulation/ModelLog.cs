@@ -27,7 +27,7 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
     private TimeSpan _hearsLearnersAt;
     private TimeSpan _quorumAt;
 
-    public static MembershipRules Rules { get; } = new(2 * _electionTimeout, maxLag: 1000);
+    public static MembershipRules Rules { get; } = new(2 * _electionTimeout);
 
     public ConfigurationAt Committed { get; private set; } = new(0, 0, new ClusterConfiguration([]));
 
@@ -202,6 +202,7 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
         _heardByLeader.TryGetValue(node, out var at)
             ? new MemberHealth(world.Now - at, Length - node.Applied, node.Applied)
             {
+                IsBehind = Length - node.Applied > 1000,
                 IsRecovering = node.RecoversAt is not null,
                 HasFailed = node.Process is null,
             }

@@ -7,11 +7,14 @@ namespace RaftCluster.Cli;
 /// <param name="Listed">The leader's view of the member.</param>
 /// <param name="Node">The member's own status and report.</param>
 /// <param name="Leader">The leader's; null if none responds.</param>
-internal sealed record MemberSnapshot(ListedMember Listed, ExaminedNode Node, ExaminedNode? Leader)
+/// <param name="Redundancy">The nodes' answer, which <c>node can-stop</c> shows too; null if none responds.</param>
+internal sealed record MemberSnapshot(
+    ListedMember Listed,
+    ExaminedNode Node,
+    ExaminedNode? Leader,
+    RedundancyInfo? Redundancy
+)
 {
-    /// <summary>How many entries a node may lack and count as caught up.</summary>
-    private const long MaxLag = 1000;
-
     internal string Id => Listed.Id;
 
     /// <summary>Null if it is unreachable.</summary>
@@ -28,12 +31,32 @@ internal sealed record MemberSnapshot(ListedMember Listed, ExaminedNode Node, Ex
                 $"{Id}'s replica of the leaderless tables is still being copied from the other nodes",
             { Leader: null } => $"{Id} reports no leader",
             { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
-            // An unknown lag (null) counts as too large.
-            _ when Listed.Lag is not <= MaxLag =>
-                $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} "
-                    + $"entries behind",
+            _ when Listed.CaughtUp is { } hasCaughtUp => hasCaughtUp ? null : $"{Id} has not caught up with the leader",
+            // Before an upgrade, the leader says that only in its list of problems.
+            _ => Problems
+                .FirstOrDefault(why => why.Code == "unknown" || (why.Code == "member-unavailable" && why.Node == Id))
+                ?.Detail,
+        };
+
+    /// <summary>
+    /// The problem of the redundancy that its restart waits for; null for none. A restart keeps the node's rows, and
+    /// must be possible with any table's n. The members and their links are examined directly, because during a change
+    /// of their tokens or certificates they may be unable to query each other.
+    /// </summary>
+    internal string? Objection =>
+        (
+            Redundancy?.Members.FirstOrDefault(member => member.Id == Id) is { } answer
+                ? answer.Reason
+                : Problems.ElementAtOrDefault(0)
+        ) switch
+        {
+            { Code: "repairing" or "replacing" or "replica-incomplete" or "unknown" } why => why.Detail,
+            // Writes that add data don't rely on a node whose own disk is low, and its restart may bring more space.
+            { Code: "disk-low" } why when Status?.Disk is not { Low: true } => why.Detail,
             _ => null,
         };
+
+    private IEnumerable<RedundancyIssue> Problems => Redundancy?.Problems ?? [];
 }
 
 /// <summary>
@@ -44,9 +67,6 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
     /// <summary>The read replicas, which are not among the members here. Nothing depends on them.</summary>
     internal ImmutableArray<string> Replicas { get; private init; } = [];
 
-    /// <summary>Why a member must not be stopped. It is empty until <see cref="WithRedundancyAsync"/>.</summary>
-    private Func<string, IEnumerable<RedundancyIssue?>> Objections { get; init; } = static _ => [];
-
     private int Voters => Members.Count(member => member.IsVoter);
 
     internal static async Task<ClusterSnapshot> TakeAsync(CommandContext context, RaftClusterClient client)
@@ -55,8 +75,9 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
         var listed = all.Where(member => !member.Replica).ToList();
         var nodes = await Task.WhenAll(listed.Select(member => InspectAsync(context, client, member)));
         var leader = ExaminedNode.LeaderOf(nodes);
+        var redundancy = await RedundancyQuery.AskAsync(context, client, nodes.Select(node => node.View));
         return new ClusterSnapshot(
-            [.. listed.Zip(nodes, (member, node) => new MemberSnapshot(member, node, leader))],
+            [.. listed.Zip(nodes, (member, node) => new MemberSnapshot(member, node, leader, redundancy))],
             leader?.Name
         )
         {
@@ -65,18 +86,6 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
     }
 
     internal MemberSnapshot? Find(string id) => Members.FirstOrDefault(member => member.Id == id);
-
-    /// <summary>Adds the nodes' answer for each member, which <c>node can-stop</c> shows too.</summary>
-    internal async Task<ClusterSnapshot> WithRedundancyAsync(CommandContext context, RaftClusterClient client)
-    {
-        var info = await RedundancyQuery.AskAsync(context, client, Members.Select(member => member.Node.View));
-        IEnumerable<RedundancyIssue?> problems = info?.Problems ?? [];
-        return this with
-        {
-            Objections = id =>
-                info?.Members.FirstOrDefault(member => member.Id == id) is { } answer ? [answer.Reason] : problems,
-        };
-    }
 
     /// <summary>Why a node must not be restarted now; null when it may be.</summary>
     internal string? WhyNotRestartable(string id)
@@ -89,18 +98,8 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
 
         return Find(id)?.Node.Report?.Certificate?.FilesProblem is { } problem
             ? $"it would fail to rejoin with its current TLS files: {problem}"
-            : WhyNotSpared(id) ?? Find(id)?.Trouble ?? UnfinishedRepair(id);
+            : WhyNotSpared(id) ?? Find(id)?.Trouble ?? Find(id)?.Objection;
     }
-
-    /// <summary>
-    /// The problem of the redundancy that a restart waits for; null for none. A restart keeps the node's rows, and must
-    /// be possible with any table's n. The members and their links are examined directly, because during a change of
-    /// their tokens or certificates they may be unable to query each other.
-    /// </summary>
-    internal string? UnfinishedRepair(string id) =>
-        Objections(id)
-            .FirstOrDefault(why => why?.Code is "repairing" or "replacing" or "replica-incomplete" or "unknown")
-            ?.Detail;
 
     /// <summary>Why the other members can't do without a node, by direct examination; null if they can.</summary>
     private string? WhyNotSpared(string id)

@@ -139,7 +139,6 @@ internal sealed class RollingRestart(
         while (true)
         {
             var snapshot = await ClusterSnapshot.TakeAsync(context, client);
-            snapshot = await snapshot.WithRedundancyAsync(context, client);
             if (whyNot(snapshot) is not { } why)
             {
                 return snapshot;
@@ -161,7 +160,7 @@ internal sealed class RollingRestart(
                 id,
                 snapshot =>
                     snapshot.Members.FirstOrDefault(other => other.Id != id && other.Trouble is not null)?.Trouble
-                    ?? snapshot.UnfinishedRepair(id)
+                    ?? snapshot.Find(id)?.Objection
             );
         }
         catch (Exception stopped) when (stopped is RestartStoppedException or RaftClusterException)

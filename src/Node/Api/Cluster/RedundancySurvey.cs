@@ -17,13 +17,11 @@ internal sealed record RedundancyReport(Redundancy Verdict, (string Id, string? 
 /// </summary>
 internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
 {
-    /// <summary>How many entries a member may lack and count as caught up.</summary>
-    private const long MaxLag = 1000;
-
     /// <summary>A member is silent when the leader has not heard from it for this many election timeouts.</summary>
     private const int MaxSilentTimeouts = 5;
 
     private const string NoLeader = "no leader has confirmed this node's view of the cluster";
+    private const string Behind = "has not caught up with the leader";
     private const string Stopping = "this node is shutting down";
 
     /// <summary>Surveys start at least this far apart, because anybody can cause one through <c>/readyz</c>.</summary>
@@ -118,7 +116,7 @@ internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
         }
 
         return status.Configuration == before.Configuration && status.IsConfigurationCommitted
-            ? ReportOf(status, views, leader)
+            ? ReportOf(status, views, leader, before.CommitIndex)
             : InDoubt(status, "the members are changing");
     }
 
@@ -131,10 +129,15 @@ internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
             [.. status.Members.Select(member => (member.Member.Id, member.Configured.Zone))]
         );
 
-    private RedundancyReport ReportOf(ConsensusStatus status, Dictionary<string, MemberView> views, MemberView leader)
+    private RedundancyReport ReportOf(
+        ConsensusStatus status,
+        Dictionary<string, MemberView> views,
+        MemberView leader,
+        long committed
+    )
     {
         var facts = WithoutReplicas(status)
-            .Select(member => FactsOf(member, views.GetValueOrDefault(member.Id), leader));
+            .Select(member => FactsOf(member, views.GetValueOrDefault(member.Id), leader, committed));
         return new(
             new Redundancy([.. facts], node.Leaderless?.ShardedTables() ?? []),
             [.. status.Members.Select(member => (member.Member.Id, ZoneOf(member.Configured)))]
@@ -144,10 +147,16 @@ internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
             node.Leaderless?.ZoneOf(member.Id) ?? views.GetValueOrDefault(member.Id)?.Zone ?? member.Zone;
     }
 
-    private MemberFacts FactsOf(ConfiguredMember member, MemberView? view, MemberView leader) =>
-        new(member.Id, member.IsVoter)
+    private MemberFacts FactsOf(ConfiguredMember member, MemberView? view, MemberView leader, long committed)
+    {
+        // A learner reports no replica until the others know its disk, and so whether it has lost writes that it
+        // coordinated.
+        var isUnannounced = !member.IsVoter && view is { Copy: null };
+        var hasLeaderlessTables = node.Leaderless?.Tables.Leaderless.Count > 0;
+        return new(member.Id, member.IsVoter)
         {
-            Trouble = TroubleOf(view, leader),
+            Trouble = TroubleOf(view, leader, committed) ?? (isUnannounced && hasLeaderlessTables ? Behind : null),
+            IsDiskLow = view?.Disk?.Low == true,
             IsOutgoing = member.IsOutgoing,
             // The leader records a new disk only a moment after its first response.
             Disk = ulong.TryParse(view?.Copy?.Disk, NumberStyles.HexNumber, CultureInfo.InvariantCulture, out var disk)
@@ -155,11 +164,16 @@ internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
                 : node.Leaderless?.RecordedDiskOf(member.Id) ?? 0,
             IsIncomplete = view?.IncompleteCopies > 0 || (member.IsVoter && view?.Copy?.Unfilled > 0),
             HasUndeliveredRows = view?.Copy?.Undelivered == true,
-            IsDeliveryUnknown = view is null or { Stopping: true } && node.Leaderless?.Tables.Leaderless.Count > 0,
+            IsDeliveryUnknown = hasLeaderlessTables && (isUnannounced || view is null or { Stopping: true }),
             BrokenLinks = view?.BrokenLinks ?? [],
         };
+    }
 
-    private string? TroubleOf(MemberView? view, MemberView leader)
+    /// <summary>
+    /// <paramref name="committed"/> is this node's commit index from before the survey. If the leader does not say who
+    /// has caught up, as in an unfinished upgrade, a member must have reached it.
+    /// </summary>
+    private string? TroubleOf(MemberView? view, MemberView leader, long committed)
     {
         var link = leader.Members?.FirstOrDefault(member => member.Id == view?.Node);
         var maxSilenceMs = MaxSilentTimeouts * node.Options.ElectionTimeout.TotalMilliseconds;
@@ -170,11 +184,11 @@ internal sealed class RedundancySurvey(NodeServices node, ViewSource fetch)
             { Rebuilding: not null } => "is being rebuilt",
             { DiskHealth: "stalled" } => "has a stalled disk",
             _ when view.Node == leader.Node => null,
-            // An unknown time or lag (null) counts as too large.
+            // An unknown time (null) counts as too large.
             _ when view.Leader?.Id != leader.Node
                     || view.LeaderUnreachable is not null
                     || !(link?.LastContactMs <= maxSilenceMs) => "has no contact with the leader",
-            _ when view.AppliedIndex == 0 || link.Lag is not <= MaxLag => "has not caught up with the leader",
+            _ when view.AppliedIndex == 0 || !(link.CaughtUp ?? view.LastIndex >= committed) => Behind,
             _ => null,
         };
     }
@@ -186,8 +200,10 @@ internal sealed record MemberView(
     string? Role,
     MemberView.Link? Leader,
     string? LeaderUnreachable,
+    long LastIndex,
     long AppliedIndex,
     string? Rebuilding,
+    MemberView.Space? Disk,
     string? DiskHealth,
     int IncompleteCopies,
     MemberView.Link[]? Members,
@@ -197,7 +213,9 @@ internal sealed record MemberView(
     MemberView.Replica? Copy
 )
 {
-    internal sealed record Link(string? Id, long? Lag, long? LastContactMs);
+    internal sealed record Link(string? Id, bool? CaughtUp, long? LastContactMs);
+
+    internal sealed record Space(bool Low);
 
     internal sealed record Replica(string? Disk, int Unfilled, bool Undelivered);
 }

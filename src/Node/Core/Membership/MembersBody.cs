@@ -79,7 +79,9 @@ internal sealed record MemberBody(
     [Described(
         "Present for a learner whose promote was explicitly set to auto. Its option --promote then has no effect."
     )]
-        bool? PromoteAssigned = null
+        bool? PromoteAssigned = null,
+    [Described("Whether it needs no snapshot, and lacks so little of the log that commits would not wait for it.")]
+        bool? CaughtUp = null
 )
 {
     /// <summary>Describes a member as the leader sees it. <c>lastIndex</c> is the end of the leader's log.</summary>
@@ -98,7 +100,8 @@ internal sealed record MemberBody(
             Replica: status.Configured.IsReplica ? true : null,
             NodeZone: status.Configured.Zone,
             FedBy: status.FedBy,
-            PromoteAssigned: status.Configured.IsPromotionAssigned ? true : null
+            PromoteAssigned: status.Configured.IsPromotionAssigned ? true : null,
+            CaughtUp: status.HasCaughtUp
         );
 
     /// <summary>Converts it to a member.</summary>

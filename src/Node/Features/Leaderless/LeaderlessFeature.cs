@@ -57,13 +57,14 @@ internal sealed class LeaderlessFeature(LeaderlessNode? replicas) : IFeature
         cluster with
         {
             IncompleteCopies = replicas?.IncompleteTables ?? 0,
-            Copy = replicas?.Local.Current is { } replica
-                ? new(
-                    replica.Origin.ToString("x16", CultureInfo.InvariantCulture),
-                    ReplicaFacts.CountUnfilled(replicas, replica.Tables),
-                    ReplicaFacts.HasUndeliveredRows(replicas)
-                )
-                : null,
+            Copy =
+                replicas?.Local.Current is { } replica && !ReplicaFacts.IsUnannouncedLearner(replicas)
+                    ? new(
+                        replica.Origin.ToString("x16", CultureInfo.InvariantCulture),
+                        ReplicaFacts.CountUnfilled(replicas, replica.Tables),
+                        ReplicaFacts.HasUndeliveredRows(replicas)
+                    )
+                    : null,
         };
 
     public NodeBody Describe(NodeBody node) =>

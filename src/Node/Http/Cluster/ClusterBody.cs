@@ -104,7 +104,9 @@ internal sealed record ClusterMemberBody(
             + "is receiving if it is this member; absent otherwise."
     )]
         SnapshotBody? Snapshot,
-    [Described("Present for a read replica.")] bool? Replica
+    [Described("Present for a read replica.")] bool? Replica,
+    [Described("Whether commits would not have to wait for the member. Only the leader returns this field.")]
+        bool? CaughtUp
 );
 
 /// <summary>A member's free disk space, and whether its disk is low.</summary>

@@ -127,7 +127,8 @@ internal static class ClusterView
             Snapshot: status.Snapshot is { } snapshot
                 ? new(snapshot.Index, snapshot.Sent, snapshot.Total, snapshot.LacksSpace)
                 : null,
-            member.Replica
+            member.Replica,
+            member.CaughtUp
         );
     }
 }

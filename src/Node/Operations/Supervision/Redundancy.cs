@@ -12,6 +12,8 @@ internal sealed class Redundancy
     /// <summary>The fewest voters or replicas whose majority survives the loss of one.</summary>
     private const int MinCopies = 3;
 
+    private const string LowOnSpace = "is low on disk space";
+
     private readonly Dictionary<string, MemberFacts> _members;
     private readonly List<MemberFacts> _voters;
     private readonly IReadOnlyList<ShardedTableFacts> _tables;
@@ -67,13 +69,27 @@ internal sealed class Redundancy
 
     private static bool IsMajority(int some, int all) => 2 * some > all;
 
+    private static bool AcceptsWrites(MemberFacts member) => member is { Trouble: null, IsDiskLow: false };
+
+    /// <summary>Explains a missing majority by one of the members that accept no writes; null if all do.</summary>
+    private static RedundancyProblem? Blame(IEnumerable<MemberFacts> members, string count, string? table = null) =>
+        members
+            .Where(member => !AcceptsWrites(member))
+            .OrderBy(member => member.Trouble is null)
+            .FirstOrDefault() switch
+        {
+            null => null,
+            { Trouble: { } trouble, Id: var id } => new(MemberUnavailable, $"{count}: {id} {trouble}", id, table),
+            { Id: var id } => new(DiskLow, $"{count}: {id} {LowOnSpace}", id, table),
+        };
+
     private bool IsNeeded(MemberFacts member) =>
         member.IsVoter || _tables.Any(table => table.Groups.Any(group => group.Involves(member.Id)));
 
     private bool Exists((string Node, ulong Disk) owner) =>
         owner.Disk != 0 && _members.GetValueOrDefault(owner.Node)?.Disk == owner.Disk;
 
-    private bool Works((string Node, ulong Disk) owner) => Exists(owner) && _members[owner.Node].Trouble is null;
+    private bool Works((string Node, ulong Disk) owner) => Exists(owner) && AcceptsWrites(_members[owner.Node]);
 
     private IEnumerable<RedundancyProblem> OfVoters() =>
         _voters.Count < MinCopies
@@ -103,6 +119,11 @@ internal sealed class Redundancy
         if (member.Trouble is { } trouble && (IsNeeded(member) || member.IsDeliveryUnknown))
         {
             yield return new(MemberUnavailable, $"{id} {trouble}", id);
+        }
+
+        if (member.IsDiskLow && IsNeeded(member))
+        {
+            yield return new(DiskLow, $"{id} {LowOnSpace}", id);
         }
 
         if (member.HasUndeliveredRows)
@@ -150,7 +171,7 @@ internal sealed class Redundancy
     private RedundancyProblem? WhyQuorumNeeds(string id)
     {
         var others = _voters.FindAll(voter => voter.Id != id);
-        var left = others.Count(voter => voter.Trouble is null);
+        var left = others.Count(AcceptsWrites);
         if (IsMajority(left, _voters.Count))
         {
             // The others must be able to elect a leader.
@@ -159,9 +180,7 @@ internal sealed class Redundancy
 
         var quorum = (_voters.Count / 2) + 1;
         var count = $"the quorum is {quorum} of {_voters.Count} voters, and without {id} only {left} would work";
-        return others.Find(voter => voter.Trouble is not null) is { } down
-            ? new(MemberUnavailable, $"{count}: {down.Id} {down.Trouble}", down.Id)
-            : new(TooFewVoters, count);
+        return Blame(others, count) ?? new(TooFewVoters, count);
     }
 
     private RedundancyProblem? WhyMayHaveOnlyCopy(string id) =>
@@ -169,7 +188,7 @@ internal sealed class Redundancy
             ? new(
                 MemberUnavailable,
                 $"{id} may have the only running copy of a leaderless write that {down.Id} has coordinated: "
-                    + $"{down.Id} {down.Trouble}. Start it, or remove it",
+                    + $"{down.Id} {down.Trouble}. Wait until it is back, or remove it",
                 down.Id
             )
             : null;
@@ -192,12 +211,9 @@ internal sealed class Redundancy
                 "would have no majority of its replicas",
                 "would have no majority of their replicas"
             );
-        var down = _members.Values.FirstOrDefault(other =>
-            other.Id != id && other.Trouble is not null && atRisk.Exists(group => group.Involves(other.Id))
-        );
-        return down is null
-            ? new(table.N < MinCopies ? TooFewReplicas : UnderReplicated, count, Table: table.Name)
-            : new(MemberUnavailable, $"{count}: {down.Id} {down.Trouble}", down.Id, table.Name);
+        var others = _members.Values.Where(other => other.Id != id && atRisk.Exists(group => group.Involves(other.Id)));
+        return Blame(others, count, table.Name)
+            ?? new(table.N < MinCopies ? TooFewReplicas : UnderReplicated, count, Table: table.Name);
 
         bool Needs((string Node, ulong Disk)[] owners) =>
             Array.Exists(owners, owner => owner.Node == id)

@@ -6,6 +6,9 @@ internal sealed record MemberFacts(string Id, bool IsVoter)
     /// <summary>Why it does not help the cluster now, or is not known to; null if it does.</summary>
     public string? Trouble { get; init; }
 
+    /// <summary>Whether its disk is below the reserve, so that writes which add data can't rely on it.</summary>
+    public bool IsDiskLow { get; init; }
+
     /// <summary>Whether it is a voter whose successor already votes.</summary>
     public bool IsOutgoing { get; init; }
 

@@ -21,6 +21,9 @@ internal enum RedundancyCode
     /// <summary>One voter can't connect to another.</summary>
     LinkDown,
 
+    /// <summary>A voter or an owner of partitions has less free disk space than its reserve.</summary>
+    DiskLow,
+
     /// <summary>Partitions have lost nothing, but have yet to get all their replicas.</summary>
     UnderReplicated,
 
@@ -52,6 +55,7 @@ internal sealed record RedundancyProblem(RedundancyCode Code, string Detail, str
             RedundancyCode.ReplicaIncomplete => "a voter's replica of the leaderless tables is incomplete",
             RedundancyCode.MemberUnavailable => "a member is unavailable",
             RedundancyCode.LinkDown => "one voter can't connect to another",
+            RedundancyCode.DiskLow => "a member is low on disk space",
             RedundancyCode.UnderReplicated => "partitions have fewer replicas than their table's n",
             RedundancyCode.RowsUndelivered => "a member has rows that it has yet to deliver to other replicas",
             RedundancyCode.TooFewVoters => "the cluster has fewer than three voters",

@@ -9,7 +9,7 @@ namespace RaftCluster.Tests.Consensus.Membership;
 /// <summary>What may be done to the members: decisions as values.</summary>
 public sealed class MembershipRulesTests
 {
-    private static readonly MembershipRules _rules = new(contactTimeout: TimeSpan.FromSeconds(1), maxLag: 100);
+    private static readonly MembershipRules _rules = new(contactTimeout: TimeSpan.FromSeconds(1));
 
     // The members: n1! leads, n2 is well, n3? is silent, n4- lacks too much, n5* was never heard of; l as a learner.
     // n6~ is being rebuilt, and the last request to n7# failed. r8l is a read replica.
@@ -342,7 +342,7 @@ public sealed class MembershipRulesTests
                 members.Single(member => member.Id == id).Marks[^1] switch
                 {
                     '?' => new MemberHealth(TimeSpan.FromSeconds(5), 0),
-                    '-' => new MemberHealth(TimeSpan.FromMilliseconds(10), 101),
+                    '-' => new MemberHealth(TimeSpan.FromMilliseconds(10), 101) { IsBehind = true },
                     '~' => new MemberHealth(TimeSpan.FromMilliseconds(10), 0) { IsRecovering = true },
                     '#' => new MemberHealth(TimeSpan.FromMilliseconds(10), 0) { HasFailed = true },
                     '*' => new MemberHealth(null, 1000),

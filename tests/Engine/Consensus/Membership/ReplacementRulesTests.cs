@@ -7,7 +7,7 @@ namespace RaftCluster.Tests.Consensus.Membership;
 /// <summary>The leader n1 replaces voters after ten minutes, and n3 is unreachable.</summary>
 public sealed class ReplacementRulesTests
 {
-    private static readonly MembershipRules _rules = new(TimeSpan.FromSeconds(1), maxLag: 10)
+    private static readonly MembershipRules _rules = new(TimeSpan.FromSeconds(1))
     {
         ReplaceAfter = TimeSpan.FromMinutes(10),
     };

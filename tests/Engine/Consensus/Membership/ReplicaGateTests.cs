@@ -6,7 +6,7 @@ namespace RaftCluster.Tests.Consensus.Membership;
 /// <summary>When a member must hand its rows over, and when it counts as dead.</summary>
 public sealed class ReplicaGateTests
 {
-    private static readonly MembershipRules _rules = new(contactTimeout: TimeSpan.FromSeconds(1), maxLag: 100);
+    private static readonly MembershipRules _rules = new(contactTimeout: TimeSpan.FromSeconds(1));
     private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
     private static readonly MemberChange.Remove _removal = new("n2");
 

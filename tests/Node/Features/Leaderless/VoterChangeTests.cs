@@ -86,6 +86,26 @@ public sealed class VoterChangeTests
     }
 
     [Fact]
+    public async Task Only_copy_is_delivered_when_its_coordinator_returns_without_its_disk()
+    {
+        await using var copies = TestCopies.Start(4);
+        copies.SetVoters([1, 2, 3]);
+        await Eventually.HoldsAsync(
+            "the first comparisons are over",
+            () => !copies.Nodes.Any(holder => ReplicaFacts.HasUndeliveredRows(holder.Node))
+        );
+        copies[2].IsAway = copies[3].IsAway = true;
+        Assert.IsType<RowOutcome.Written>(await copies[4].PutAsync("42", "1", One));
+
+        await copies[4].LoseDiskAsync();
+        copies[4].Begin();
+
+        await Eventually.HoldsAsync("n1 must not be stopped", () => ReplicaFacts.HasUndeliveredRows(copies[1].Node));
+        copies[2].IsAway = copies[3].IsAway = false;
+        await copies[2].HasAsync("42", "1");
+    }
+
+    [Fact]
     public async Task Writes_through_a_learner_keep_the_context_short()
     {
         await using var copies = TestCopies.Start(2, """{"key":"given","leaderless":{},"conflicts":"record"}""");

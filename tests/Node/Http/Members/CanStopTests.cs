@@ -158,6 +158,42 @@ public sealed class CanStopTests : IAsyncDisposable
     }
 
     [Fact, Long]
+    public async Task Follower_with_a_low_disk_needs_both_other_voters()
+    {
+        Start(0, "");
+        Start(1, "");
+        await AwaitVotersAsync("n1 n2");
+        Start(2, "--disk-reserve 1TiB");
+        await AwaitVotersAsync("n1 n2 n3");
+
+        await Leader.UntilAsync(Redundant, answer => answer.Text.Contains("low on disk", StringComparison.Ordinal));
+
+        await ExpectAsync("node can-stop n2", ExitCodes.PreconditionFailed, "n3 is low on disk space");
+        await ExpectAsync("node can-stop n3", ExitCodes.Ok, "n3 can be stopped");
+        await ExpectAsync("status", exitCode: null, "3 of 3 voters work, and no more can fail");
+    }
+
+    [Fact, Long]
+    public async Task Member_that_lacks_a_few_large_entries_has_not_caught_up()
+    {
+        await StartThreeAsync("");
+        await Leader.DoAsync(Redundant);
+        Assert.True(HasCaughtUp(await Leader.DoAsync("GET /v1/members")));
+        await _nodes[2].StopAsync();
+        var value = new string('x', 1_000_000);
+
+        for (var key = 0; key < 20; key++)
+        {
+            await Leader.DoAsync($"PUT /v1/kv/{key} '{value}'");
+        }
+
+        Assert.False(HasCaughtUp(await Leader.DoAsync("GET /v1/members")));
+
+        static bool HasCaughtUp(Answer list) =>
+            list.Json.GetProperty("members")[2].GetProperty("caughtUp").GetBoolean();
+    }
+
+    [Fact, Long]
     public async Task Loss_is_accepted_with_exit_code_0_while_a_member_is_down()
     {
         await StartThreeAsync("");

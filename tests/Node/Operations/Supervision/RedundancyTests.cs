@@ -5,7 +5,7 @@ namespace RaftCluster.Tests.Node.Operations.Supervision;
 /// <summary>
 /// A member is a digit, a learner a letter. After it, <c>-</c> means down, <c>~</c> not filled, <c>&gt;</c> outgoing,
 /// <c>*</c> a new disk, <c>!</c> undelivered rows, <c>?</c> down and perhaps with such rows, and <c>/</c> no link to 1.
-/// A partition is its owners, then <c>&gt;</c> and its next owners.
+/// <c>_</c> is a low disk. A partition is its owners, then <c>&gt;</c> and its next owners.
 /// </summary>
 public sealed class RedundancyTests
 {
@@ -31,6 +31,10 @@ public sealed class RedundancyTests
     [InlineData("1 2 3!", "", "RowsUndelivered", "12")]
     [InlineData("1 2 3 a? b", "", "MemberUnavailable", "ab")]
     [InlineData("1 2 3 4 5?", "", "MemberUnavailable", "5")]
+    [InlineData("1 2 3_ a", "", "DiskLow", "3a")]
+    [InlineData("1 2 3 a_", "", "", "123a")]
+    [InlineData("1 2 3 4_ 5-", "", "MemberUnavailable DiskLow", "45")]
+    [InlineData("1 2 3 a_", "12a", "DiskLow", "3a")]
     [InlineData("1 2 3/", "", "LinkDown", "13")]
     public void Members_may_stop_only_if_the_rest_suffices(
         string members,
@@ -71,6 +75,7 @@ public sealed class RedundancyTests
                 Trouble = member[^1] is '-' or '?' ? "is down" : null,
                 IsDeliveryUnknown = member.EndsWith('?'),
                 IsIncomplete = member.EndsWith('~'),
+                IsDiskLow = member.EndsWith('_'),
                 IsOutgoing = member.EndsWith('>'),
                 Disk = member.EndsWith('*') ? 2ul : 1,
                 HasUndeliveredRows = member.EndsWith('!'),

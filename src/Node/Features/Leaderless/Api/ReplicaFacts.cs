@@ -31,6 +31,10 @@ internal static class ReplicaFacts
                 .FirstOrDefault(disk => disk.Node == member && disk.Id != Disk.UnknownId)
                 .Id;
 
+    /// <summary>Whether this node is a learner whose new disk the other members may not know of yet.</summary>
+    public static bool IsUnannouncedLearner(LeaderlessNode node) =>
+        node.Services.Gossip.Membership.LocalIndex < 0 && node.Services.Witnesses.IsUnannounced;
+
     /// <summary>Counts the tables that all voters store, and of which this replica lacks rows or once did.</summary>
     public static int CountUnfilled(LeaderlessNode node, StoredTables stored) =>
         node.Tables.FullyReplicated.Count(table =>

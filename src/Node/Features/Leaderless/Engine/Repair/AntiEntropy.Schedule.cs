@@ -37,20 +37,21 @@ internal sealed partial class AntiEntropy
 
     private readonly Lock _membersGate = new();
     private ImmutableArray<string> _members = [];
+    private int _replacedDisks;
 
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
-    /// <summary>Whether a node may lack rows whose hints were lost, in a restart, an overflow or a removal.</summary>
+    /// <summary>Whether a node may lack rows whose hints were lost, in a restart or an overflow, or with a disk.</summary>
     public bool OwesComparisonTo(string node)
     {
-        NoticeRemovals();
+        NoticeLostHints();
         return !_servedRequest.TryGetValue(node, out var served) || served != _requestedAt.GetValueOrDefault(node);
     }
 
     /// <summary>Tells <c>ReplicaMaintenance</c> whether to start <see cref="CompareDueAsync"/>, cheaply.</summary>
     public bool MayBeDue(string node, bool includeVoterTables)
     {
-        NoticeRemovals();
+        NoticeLostHints();
         return TimeLeft(_idle.GetValueOrDefault(node), InputsOf(node, includeVoterTables)) <= TimeSpan.Zero;
     }
 
@@ -85,13 +86,17 @@ internal sealed partial class AntiEntropy
         }
     }
 
-    /// <summary>A removed member takes its hints along, so this replica may have the only copy of its writes.</summary>
-    private void NoticeRemovals()
+    /// <summary>
+    /// A member that is removed or loses its disk takes its hints along, so this replica may have the only copy of its
+    /// writes.
+    /// </summary>
+    private void NoticeLostHints()
     {
         var members = services.Gossip.MemberNames;
         lock (_membersGate)
         {
-            if (members != _members && _members.Except(members).Any())
+            var replacedDisks = services.Guard.ReplacedDisks;
+            if (replacedDisks != _replacedDisks || (members != _members && _members.Except(members).Any()))
             {
                 foreach (var member in members)
                 {
@@ -99,7 +104,7 @@ internal sealed partial class AntiEntropy
                 }
             }
 
-            _members = members;
+            (_members, _replacedDisks) = (members, replacedDisks);
         }
     }
 

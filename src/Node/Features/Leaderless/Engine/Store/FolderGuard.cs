@@ -35,6 +35,9 @@ internal sealed partial class FolderGuard(
     /// <summary>For each other member, how far its replica had written when it last reported.</summary>
     private readonly PeerMarks _peerMarks = new(local);
 
+    /// <inheritdoc cref="PeerMarks.ReplacedDisks"/>
+    public int ReplacedDisks => _peerMarks.ReplacedDisks;
+
     /// <summary>
     /// Encodes the prefix of a frame to a node: the gossip state, and what the receiver needs to check its own folder.
     /// <c>Ancestry</c> lists the former histories from which the cluster was recovered, if this node knows any.

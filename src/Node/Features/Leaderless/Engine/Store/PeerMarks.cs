@@ -11,6 +11,10 @@ internal sealed class PeerMarks(LocalReplicaManager local)
     private readonly Lock _gate = new();
     private Dictionary<string, FolderMark>? _marks;
     private bool _hasChanged;
+    private int _replacedDisks;
+
+    /// <summary>How often a member has reported another disk than before, since this node's start.</summary>
+    public int ReplacedDisks => Volatile.Read(ref _replacedDisks);
 
     /// <summary>A member's mark; the default if it has reported none.</summary>
     public FolderMark Of(string node)
@@ -32,6 +36,7 @@ internal sealed class PeerMarks(LocalReplicaManager local)
             var known = Marks().GetValueOrDefault(node);
             if (mark.Disk != known.Disk || mark.Position > known.Position)
             {
+                _replacedDisks += known != default && mark.Disk != known.Disk ? 1 : 0;
                 Marks()[node] = mark;
                 _hasChanged = true;
             }

@@ -41,6 +41,14 @@ internal sealed class Witnesses(
     /// <summary>Whether all witnesses have responded since the start. It stays true if the members change.</summary>
     private volatile bool _haveAllResponded;
 
+    private volatile bool _hasAnnounced;
+
+    /// <summary>
+    /// Whether the folder is new, and has yet to greet all members. From the greeting they learn that the writes which
+    /// this node coordinated on an earlier disk may have only one copy left.
+    /// </summary>
+    public bool IsUnannounced => !_hasAnnounced && !gossip.ExistedBeforeStart;
+
     /// <summary>
     /// Whether the folder existed before this process, and some witness has not responded since the start. Meanwhile
     /// <c>LeaderlessRows</c> writes under a temporary writer id. With the usual id, a new version of a row would
@@ -66,7 +74,9 @@ internal sealed class Witnesses(
         WitnessNodes.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Identity.Mark);
 
     /// <summary>The witnesses: the first other members, voters first.</summary>
-    private IEnumerable<string> WitnessNodes => gossip.MemberNames.Where(node => node != self).Take(MaxWitnesses);
+    private IEnumerable<string> WitnessNodes => OtherMembers.Take(MaxWitnesses);
+
+    private IEnumerable<string> OtherMembers => gossip.MemberNames.Where(node => node != self);
 
     /// <summary>
     /// Whether the folder can't be trusted before another member has responded. It is unconfirmed if it is older than
@@ -100,12 +110,16 @@ internal sealed class Witnesses(
     }
 
     /// <summary>
-    /// Exchanges marks with all witnesses. It returns once the first has responded or all have failed, and releases the
-    /// waiting requests.
+    /// Exchanges marks with all witnesses, and from a new folder with all members. It releases the waiting requests
+    /// once the first has responded or all have failed.
     /// </summary>
     public async Task GreetAsync(CancellationToken stop)
     {
-        await foreach (var exchange in Task.WhenEach(WitnessNodes.Select(node => ExchangeMarksAsync(node, stop))))
+        var announces = IsUnannounced && !IsFolderFromBeforeRecovery;
+        var exchanges = (announces ? OtherMembers : WitnessNodes)
+            .Select(node => ExchangeMarksAsync(node, stop))
+            .ToList();
+        await foreach (var exchange in Task.WhenEach(exchanges))
         {
             if (await exchange)
             {
@@ -117,6 +131,12 @@ internal sealed class Witnesses(
         if (!IsFolderFromBeforeRecovery)
         {
             _requestsReleased.TrySetResult();
+        }
+
+        if (announces)
+        {
+            await Task.WhenAll(exchanges);
+            _hasAnnounced = true;
         }
     }
 
