@@ -275,14 +275,10 @@ internal sealed partial class NodeHost(
             );
             LogMemory(log, plan.Heap / BytesPerMiB, plan.Requests / BytesPerMiB);
             var forks = consensus.Core.Forks;
-            await using var announcer = AddressAnnouncer.Start(
-                options,
-                consensus,
-                forks.FollowsCopyAsync,
-                afterMove: token => LastMembers.RecordAsync(options, consensus.Core.Edits, time, token),
-                time,
-                log
-            );
+            var followsCopy = forks.FollowsCopyAsync;
+            Task RecordAsync(CancellationToken end) =>
+                LastMembers.RecordAsync(options, consensus.Core.Edits, time, end);
+            await using var announcer = AddressAnnouncer.Start(options, consensus, followsCopy, RecordAsync, time, log);
             var watchdog = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
 
             // Serve until a stop is requested, or the cluster removes this node.
