@@ -13,17 +13,22 @@ public sealed class UpkeepTests
         await stage.ShowAsync(stage.Leader, "leases");
         await page.GetByLabel("Time to live").FillAsync("1h");
         await stage.PressAsync("Grant");
-        await stage.SaysAsync("Granted lease 1.");
-        await stage.SendAsync(HttpMethod.Put, "/v1/kv/svc?lease=1", "up");
-        await page.GetByRole(AriaRole.Link, new() { Name = "1", Exact = true }).ClickAsync();
+        await stage.SaysAsync("Granted lease");
+        var id = string.Concat(
+            (await page.Locator("#outcome").InnerTextAsync())
+                .SkipWhile(static c => !char.IsAsciiDigit(c))
+                .TakeWhile(char.IsAsciiDigit)
+        );
+        await stage.SendAsync(HttpMethod.Put, $"/v1/kv/svc?lease={id}", "up");
+        await page.GetByRole(AriaRole.Link, new() { Name = id, Exact = true }).ClickAsync();
         await Expect(page.GetByRole(AriaRole.Link, new() { Name = "svc" })).ToBeVisibleAsync();
-        await stage.PressAsync("Renew: lease 1");
+        await stage.PressAsync($"Renew: lease {id}");
         await stage.SaysAsync("Renewed");
-        await stage.PressAsync("Revoke: lease 1");
+        await stage.PressAsync($"Revoke: lease {id}");
         await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("1 row and 0 locks");
         await stage.PressAsync("Revoke it");
         await Expect(page.Locator("main")).ToContainTextAsync("This lease has ended");
-        await stage.SaysAsync("Revoked lease 1.");
+        await stage.SaysAsync($"Revoked lease {id}.");
 
         await stage.SendAsync(HttpMethod.Put, "/v1/locks/jobs/a?owner=me&ttl=1h&guard=reports/", "");
         await stage.ShowAsync(stage.Leader, "locks");

@@ -63,16 +63,14 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
         await RefusesAsync(Alone("x1", ports), ExitCode.Address);
     }
 
-    [Theory, InlineData(false), InlineData(true)]
-    public async Task Node_with_history_ahead_of_its_clock_waits_until_told_to_go_on(bool isOnlyInLog)
+    [Fact]
+    public async Task Node_with_history_ahead_of_its_clock_waits_until_told_to_go_on()
     {
         await using var cluster = await TestCluster.StartAsync(1);
         var settings = cluster.Nodes[0].Settings;
         await cluster.Nodes[0].StopAsync();
-        await WriteAsync(settings, DateTimeOffset.UtcNow + TimeSpan.FromDays(3), isOnlyInLog);
-        await using var one = new NodeProcess(
-            isOnlyInLog ? settings with { Options = [.. settings.Options, "--unique-ids"] } : settings
-        );
+        await WriteAsync(settings, DateTimeOffset.UtcNow + TimeSpan.FromDays(3));
+        await using var one = new NodeProcess(settings);
 
         one.Start();
         await Eventually.HoldsAsync(
@@ -92,10 +90,23 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
         await told.ReadyAsync();
         Assert.Equal(201, (await told.Client.PutAsync("b", "2")).Status);
         Assert.Equal(ExitCode.Ok, await told.StopAsync());
+
+        // Left in place, the option still covers that history, but no later one.
+        told.Start();
+        await told.ReadyAsync();
+        Assert.Equal("2", (await told.Client.GetAsync("b")).Text);
+        Assert.Equal(ExitCode.Ok, await told.StopAsync());
+        await WriteAsync(settings, DateTimeOffset.UtcNow + TimeSpan.FromDays(6));
+        await using var later = new NodeProcess(told.Settings);
+        later.Start();
+        await Eventually.HoldsAsync(
+            "it waits again",
+            () => later.Log.Tail(int.MaxValue).Contains("meant for an earlier start", StringComparison.Ordinal)
+        );
     }
 
     /// <summary>Writes a row as a leader does whose clock says so.</summary>
-    private static async Task WriteAsync(NodeSettings settings, DateTimeOffset at, bool isOnlyInLog)
+    private static async Task WriteAsync(NodeSettings settings, DateTimeOffset at)
     {
         var member = new Member(settings.Id, settings.Http, IPEndPoint.Parse(settings.Peer));
         await using var storage = await NodeStorage.OpenAsync(settings.Data, [member]);
@@ -105,11 +116,6 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
             Consensus.TestCluster.Put("a", "1")
         );
         Assert.True(await storage.Log.SyncAsync(storage.Log.Append(storage.Votes.Term, LogEntryKind.Command, entry)));
-        if (isOnlyInLog)
-        {
-            return;
-        }
-
         foreach (var each in storage.Log.Read(storage.Rows.Applied.Index + 1, storage.Log.LastIndex, int.MaxValue))
         {
             storage.Rows.Apply(each.Index, each.Term, each.Kind == LogEntryKind.Command ? each.Payload : default);

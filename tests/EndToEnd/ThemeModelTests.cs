@@ -122,6 +122,7 @@ public sealed class ThemeModelTests : ClusterTests
                 }
 
                 exchange.Answer = answer.Text;
+                exchange.Learn?.Invoke(answer.Json);
                 if (
                     exchange.Method != HttpMethod.Put
                     || !exchange.Target.StartsWith("/v1/locks/", StringComparison.Ordinal)

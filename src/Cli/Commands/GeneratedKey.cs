@@ -1,6 +1,6 @@
 using System.Globalization;
 
-namespace RaftCluster.Cli.Commands;
+namespace RaftCluster.Cli;
 
 /// <summary>
 /// The idempotency keys that <c>raftctl</c> generates: a UUID of version 7 with a fixed end. A command that is repeated

@@ -122,6 +122,8 @@ public sealed class GatherTests : IDisposable
         Assert.Equal(2, _script.Requests.Count);
         Assert.Single(_script.Requests.Select(asked => asked.Body).Distinct());
         Assert.Equal(["n1", "n2"], _script.Hosts);
+        Assert.False(_script.Requests[0].Headers.ContainsKey("Idempotency-Repeat"));
+        Assert.StartsWith("true; age=", _script.Requests[1].Headers["Idempotency-Repeat"], StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,3 +1,5 @@
+using System.Text.Json;
+
 namespace RaftCluster.Tests.EndToEnd.Model;
 
 /// <summary>A row of the model.</summary>
@@ -16,6 +18,9 @@ internal sealed record Exchange(
 {
     /// <summary>Under which it is sent.</summary>
     public string Key { get; init; } = "";
+
+    /// <summary>Gets the first answer's body, if that has a lease id or a fence which the model can't predict.</summary>
+    public Action<JsonElement>? Learn { get; init; }
 
     /// <summary>The first answer, when it is known.</summary>
     public string Answer { get; set; } = "";
@@ -47,6 +52,7 @@ internal sealed class World
     private readonly List<string> _changes = [];
     private (string Owner, long Fence)? _holder;
     private bool _isGuarded;
+    private long _lastId;
 
     /// <summary>The revision; the tables were made before.</summary>
     public long Revision { get; private set; }
@@ -182,9 +188,14 @@ internal sealed class World
     private Exchange Grant()
     {
         Commit();
-        _leases.Add(Revision);
-        _alive.Add(Revision);
-        return Of(HttpMethod.Post, "/v1/leases", """{"ttl":"1h"}""", 201, null, Revision);
+        return Of(HttpMethod.Post, "/v1/leases", """{"ttl":"1h"}""", 201, null, Revision) with
+        {
+            Learn = answer =>
+            {
+                _leases.Add(NextId(answer, "id"));
+                _alive.Add(_lastId);
+            },
+        };
     }
 
     private Exchange PutLeased(Act.PutLeased put)
@@ -224,10 +235,23 @@ internal sealed class World
         }
 
         Commit();
-        _holder = (owner, Revision);
-        _fences.Add(Revision);
         _isGuarded = true;
-        return Of(HttpMethod.Put, target, null, 200, null, Revision);
+        return Of(HttpMethod.Put, target, null, 200, null, Revision) with
+        {
+            Learn = answer =>
+            {
+                _fences.Add(NextId(answer, "fence"));
+                _holder = (owner, _lastId);
+            },
+        };
+    }
+
+    /// <summary>Each leader chooses where its ids begin, but they only rise.</summary>
+    private long NextId(JsonElement answer, string name)
+    {
+        var id = answer.GetProperty(name).GetInt64();
+        Assert.InRange(id, _lastId + 1, 1L << 53);
+        return _lastId = id;
     }
 
     private Exchange Release(string owner)

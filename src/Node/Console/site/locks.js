@@ -29,7 +29,7 @@ export function mount(root) {
         class: 'wraps',
         cell: lock => visible(lock.guard.map(each => `${each.table} ${each.prefix}`).join(', ')) || '–',
       },
-      { name: 'Fence', class: 'number', cell: lock => String(lock.fence ?? '') },
+      { name: 'Fence', class: 'number', cell: lock => String(lock.fence ?? '–') },
       { name: 'Waiting', class: 'number', cell: lock => many(lock.waiting, 'client') },
       {
         name: 'Actions',

@@ -1,3 +1,4 @@
+using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Leases;
 using RaftCluster.StateMachine;
@@ -166,9 +167,15 @@ public sealed partial class LeaseKeeperTests
             return LeaseCheckpoint.DeadlineOf(view, id, Keeper.Epoch);
         }
 
-        public long PutRow(TimeSpan ttl)
+        public long PutRow(TimeSpan ttl, string key = "k")
         {
-            var put = new Operation.Put("kv", "k"u8.ToArray(), default, null, new(0, (long)ttl.TotalMilliseconds));
+            var put = new Operation.Put(
+                "kv",
+                Encoding.UTF8.GetBytes(key),
+                default,
+                null,
+                new(0, (long)ttl.TotalMilliseconds)
+            );
             Consensus.Apply([EntryCodec.EncodeTransaction(Transaction.Of(put))]);
             return Leases()[^1];
         }

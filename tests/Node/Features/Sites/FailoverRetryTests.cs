@@ -250,8 +250,11 @@ public sealed class FailoverRetryTests : IDisposable
 
         Assert.Equal(200, (await AddAsync(us, "later", "Idempotency-Repeat: true; age=0")).Status);
         Assert.Equal("unknown", (await AddAsync(us, "ageless", "Idempotency-Repeat: true")).Outcome);
+
+        // A month later the copy is forgotten, and so are the outcomes from its time.
         us.Consensus.EntryTime = static () => NextTime() + (30 * TimeSpan.MicrosecondsPerDay);
-        Assert.Equal(200, (await AddAsync(us, "ageless", "Idempotency-Repeat: true")).Status);
+        var late = await AddAsync(us, "ageless", "Idempotency-Repeat: true");
+        Assert.Contains("no longer has the outcomes", late.Text, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,8 +1,9 @@
+using System.Globalization;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Http.Locks;
 
-/// <summary>Locks whose fences and leases are not revisions, as with <c>--unique-ids</c>.</summary>
+/// <summary>Each leader raises fences and lease ids to its time, so they are not revisions.</summary>
 public sealed class RaisedIdTests
 {
     private const long Now = 1_800_000_000_000_000;
@@ -35,11 +36,50 @@ public sealed class RaisedIdTests
         Assert.InRange(again.Status, 503, 504);
     }
 
-    private static void RaiseIds(TestNode node)
+    [Theory, InlineData(EntryFormats.Floor), InlineData(EntryCodec.Format)]
+    public async Task Fences_are_raised_and_never_lowered_and_keys_stay_revisions(int stateVersion)
     {
-        node.Consensus.EntryTime = static () => Now;
-        node.Consensus.Apply(Notes.EncodeRaiseIds());
+        await using var node = await TestNode.LeaderAsync();
+        node.Consensus.EntryFormat = stateVersion;
+        await node.SendAsync("PUT", "/v1/tables/orders", """{"key":"revision"}""");
+
+        RaiseIds(node);
+        Assert.Equal(Now, await AcquireAsync(node, "a"));
+        RaiseIds(node, Now - TimeSpan.MicrosecondsPerDay);
+        Assert.Equal(Now + 1, await AcquireAsync(node, "b"));
+
+        Assert.Equal(4, await InsertAsync(node));
     }
+
+    [Theory, InlineData(EntryFormats.Floor), InlineData(EntryCodec.Format)]
+    public async Task Keys_that_have_an_offset_keep_it(int stateVersion)
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/orders", """{"key":"revision"}""");
+        node.Consensus.EntryFormat = EntryFormats.Floor;
+        node.Consensus.EntryTime = static () => Now;
+        node.Consensus.Apply(
+            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get("$notes", "raise-ids\0"u8.ToArray())))
+        );
+        Assert.Equal(Now, await InsertAsync(node));
+
+        node.Consensus.EntryFormat = stateVersion;
+        RaiseIds(node, Now + 1000);
+
+        Assert.Equal(Now + 1000, await InsertAsync(node));
+    }
+
+    private static void RaiseIds(TestNode node, long now = Now)
+    {
+        node.Consensus.EntryTime = () => now;
+        node.Consensus.Apply(Notes.EncodeRaiseIds(node.Store, node.Consensus.EntryFormat, now));
+    }
+
+    private static async Task<long> InsertAsync(TestNode node) =>
+        long.Parse(
+            (await node.SendAsync("POST", "/v1/tables/orders/rows", "{}")).Json.GetProperty("key").GetString()!,
+            CultureInfo.InvariantCulture
+        );
 
     private static async Task<long> AcquireAsync(TestNode node, string name) =>
         (await node.SendAsync("PUT", $"/v1/locks/{name}?owner=me&ttl=1h", null, "Raft-Wait: 60s"))

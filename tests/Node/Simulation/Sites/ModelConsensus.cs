@@ -43,6 +43,9 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
 
     public TimeProvider Clock => time;
 
+    /// <summary>The nodes of a real cluster agree on this time, however their own clocks differ.</summary>
+    public long UnixNow => UnixTime.ToMicroseconds(new ProcessTime(world, node.Site.Skew).GetUtcNow());
+
     private SiteLog Log => node.Site.Log;
 
     public void Learn(LeadershipInfo leadership)
@@ -85,8 +88,12 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
 
         var id = new byte[16];
         world.Random.NextBytes(id);
-        var now = (time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
-        var bytes = EntryCodec.ComposeEntryForVersion(StateVersion, RequestId.From(new Guid(id)), now, [transaction]);
+        var bytes = EntryCodec.ComposeEntryForVersion(
+            StateVersion,
+            RequestId.From(new Guid(id)),
+            UnixNow,
+            [transaction]
+        );
         var entry = new SiteEntry(LedTerm, bytes, world.Now);
         var response = _proposed[entry] = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Log.Append(this, entry);

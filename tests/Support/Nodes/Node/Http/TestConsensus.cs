@@ -395,6 +395,9 @@ internal sealed partial class TestConsensus(
     /// <summary>Gives each entry its time, in microseconds since 1970.</summary>
     public Func<long> EntryTime { get; set; } = () => 1;
 
+    /// <summary>The time by which rows are overdue. It stands still, so only the leader's timers end leases.</summary>
+    public long UnixNow { get; set; }
+
     /// <summary>Applies transactions as one entry.</summary>
     public void Apply(params ReadOnlySpan<ReadOnlyMemory<byte>> transactions)
     {
