@@ -7,7 +7,7 @@ namespace RaftCluster.Cli;
 
 /// <summary>
 /// Finds where two sites disagree on who may do what, for <see cref="SiteGaps"/>. Each <c>Of</c> method compares one
-/// object, and returns null if the target site has the same. What the target has revoked is never copied to it again.
+/// object, and returns null if the target site has the same. Nothing is copied that a site has revoked or disabled.
 /// </summary>
 internal sealed class AccessGaps(SiteContents source, SiteContents target, DateTimeOffset now, CancellationToken stop)
 {
@@ -52,6 +52,9 @@ internal sealed class AccessGaps(SiteContents source, SiteContents target, DateT
             $"{target.Name} has revoked it, so it is not copied: revoke it at {source.Name} too"
         );
 
+    private SiteGap DisabledAtTarget(string name) =>
+        new(SiteGap.Differs, name, $"a restore has disabled it at {target.Name}: enable it there, or delete it");
+
     private SiteGap? OfToken(TokenInfo token, string? exported)
     {
         // An expired token matters only if the target still accepts its secret.
@@ -72,6 +75,8 @@ internal sealed class AccessGaps(SiteContents source, SiteContents target, DateT
         return (source.Revoked.Contains(name) ? null : targetExported) switch
         {
             _ when target.Revoked.Contains(name) => RevokedAtTarget(name),
+            null when token.Disabled => null,
+            not null when targetToken.Disabled && !token.Disabled => DisabledAtTarget(name),
             null when isEtcdUser => new(
                 SiteGap.Missing,
                 name,
@@ -122,6 +127,8 @@ internal sealed class AccessGaps(SiteContents source, SiteContents target, DateT
         var name = $"issuer/{issuer.Name}";
         return target.Issuers.FirstOrDefault(one => one.Name == issuer.Name) switch
         {
+            null when issuer.Disabled => null,
+            { Disabled: true } when !issuer.Disabled => DisabledAtTarget(name),
             null when target.Revoked.Contains(name) => RevokedAtTarget(name),
             null => new(SiteGap.Missing, name)
             {

@@ -86,6 +86,8 @@ internal static class ScratchNode
             start = program.Start([
                 .. nodeArguments,
                 $"--admin-token-file={tokenFile}",
+                // It listens only on loopback, and has no certificates, which the restored data may ask for.
+                "--insecure",
                 "--keep-history=forever",
                 "--log-level=error",
                 "--exit-with-parent",

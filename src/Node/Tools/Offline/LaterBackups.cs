@@ -200,8 +200,9 @@ internal sealed class LaterBackups : IDisposable
     private BackupHeader ReadIncrement(LaterFile file, Stream stream)
     {
         using var reader = file.Input.Open(stream);
-        var shared = Access.Judged.SharedWith(file.ReachWith(reader.Header.Timelines));
-        new IncrementReplay(reader, target: null) { OnSystemChange = one => Judge(one, file.History, shared) }.Run();
+        var reach = file.ReachWith(reader.Header.Timelines);
+        var shared = Access.Judged.SharedWith(reach);
+        new IncrementReplay(reader, target: null) { OnSystemChange = one => Judge(one, reach, shared) }.Run();
         return reader.Header;
     }
 
@@ -226,27 +227,28 @@ internal sealed class LaterBackups : IDisposable
             select new SystemChange(summary.Revision, summary.Time, own.Table, own.Row.Key.ToArray(), 0, null);
         foreach (var change in summary.Rows.Concat(gone))
         {
-            Judge(change, reach.History, shared);
+            Judge(change, reach, shared);
         }
 
         Access.Judged.Add(reach);
     }
 
     /// <param name="shared">The last revision of its file that is judged already.</param>
-    private void Judge(SystemChange change, string history, long shared)
+    private void Judge(SystemChange change, Reach file, long shared)
     {
-        if (change.Revision > shared && !(Access.Find(change) is { } own && IsPast(change, own.Row)))
+        if (change.Revision > shared && !(Access.Find(change) is { } own && IsPast(change, file, own.Row)))
         {
-            Access.Add(change, history);
+            Access.Add(change, file.History);
         }
     }
 
     /// <summary>Whether the restored rows have had that version too, or have created their row after it.</summary>
-    private bool IsPast(SystemChange change, Row own)
+    private bool IsPast(SystemChange change, Reach file, Row own)
     {
         var at = Math.Clamp(change.Revision, _rows.OldestRevision, _rows.Position.Revision);
         var isOwn =
             change.Value is not null
+            && !DiffersAt(change.Revision, file.Timelines)
             && _rows.Get(change.Table, change.Key, at) is { } then
             && then.Revision == change.Revision
             && then.Value.Span.SequenceEqual(change.Value);
@@ -256,8 +258,12 @@ internal sealed class LaterBackups : IDisposable
     private bool IsJudged(LaterFile file) => Access.Judged.Has(file.ReachWith(file.Timelines.Value), file.Revision);
 
     /// <summary>Whether some rows don't even share their first revision with the restored ones.</summary>
-    private bool IsOfAnotherCluster(Timelines other) =>
-        (_rows.Timelines.At(1).Timeline, other.At(1).Timeline) is (not 0 and var own, not 0 and var theirs)
+    private bool IsOfAnotherCluster(Timelines other) => DiffersAt(1, other);
+
+    /// <summary>Whether the restored rows and others are known to have a revision in different timelines.</summary>
+    private bool DiffersAt(long revision, Timelines other) =>
+        (_rows.Timelines.At(revision).Timeline, other.At(revision).Timeline)
+            is (not 0 and var own, not 0 and var theirs)
         && own != theirs;
 
     /// <summary>

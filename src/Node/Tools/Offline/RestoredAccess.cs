@@ -71,10 +71,12 @@ internal sealed class RestoredAccess
     {
         Find(later)?.Compare(later, history == _history ? "later" : $"in {history}");
 
-        // Links carry these rows to the other sites, which must not hear of what a test copy has revoked.
+        // Other sites read these rows, and must not hear of what a test copy has revoked. The notices of links stay
+        // out, because they say that a revocation was applied here.
         if (
             later.Table == SystemTables.Revoked
             && history == _history
+            && NameOf(later).Split('/')[0] is "token" or "issuer"
             && later.Revision > (_revoked.GetValueOrDefault(NameOf(later))?.Revision ?? 0)
         )
         {

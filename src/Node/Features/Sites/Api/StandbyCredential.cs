@@ -70,6 +70,7 @@ internal static class StandbyCredential
 
         var json = JsonElement.Parse(row.Value.Span);
         var rights = AccessText.Of(json, _rights, "limits", "subjectLimits");
+        rights = Enabling.IsDisabled(json) ? Enabling.Field : rights;
         var hash = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(rights)));
         return $"{hash}/{Revocations.KeyOf(name, json)}";
     }
