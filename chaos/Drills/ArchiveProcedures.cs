@@ -7,6 +7,7 @@ namespace RaftCluster.Chaos.Drills;
 internal static class ArchiveProcedures
 {
     private const string InTime = "archive.md#point-in-time-restore";
+    private const string Revoked = "archive.md#revoked-access-stays-revoked";
     private const string Encryption = "archive.md#encryption";
 
     // The key pair of the examples in age's specification stands in for the program age-keygen.
@@ -81,9 +82,16 @@ internal static class ArchiveProcedures
 
     private static async Task RestoreToTimeAsync(Drill drill)
     {
-        var printed = await NewCluster.RestoreAsync(drill, await SufferLeakAsync(drill, "leaked"));
+        _ = await drill.Access.CreateAsync("tuned", "write");
+        var restore = await SufferLeakAsync(drill, "leaked");
+        _ = await drill.Operator.RunAsync("raftctl token set tuned --limit open=1000");
+        await drill.ArchivedAsync();
+
+        var printed = await NewCluster.RestoreAsync(drill, restore);
+        _ = drill.Page(Revoked).Says("Enable the rest");
+        _ = await drill.Operator.RunAsync(printed.Find("To enable it: (raftctl token enable tuned)"));
         await drill.Access.CheckAsync(drill.AnyVoter);
-        _ = printed.Find("(?m)^revoked +token leaked:");
+        _ = printed.Find("(?m)^disabled +token leaked was deleted");
         _ = printed.Find("(?m)^access +revocations are known up to");
     }
 

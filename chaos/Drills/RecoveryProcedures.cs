@@ -103,6 +103,7 @@ internal static class RecoveryProcedures
 
     private static async Task RecoverSnapshotsAsync(Drill drill)
     {
+        _ = await drill.Access.CreateAsync("departed", "write");
         await drill.Rows.WriteAsync();
         var certain = drill.Rows.Mark();
         Dictionary<Host, string> copies = [];
@@ -115,6 +116,11 @@ internal static class RecoveryProcedures
             await drill.Rows.WriteAsync();
         }
 
+        // Only this backup has the revocation.
+        var later = $"later-{drill.Chance.Next(1_000_000)}";
+        await drill.Access.RevokeAsync("departed");
+        _ = await drill.Operator.RunAsync($"mkdir {later} && raftctl backup save {later}/all.raftbackup");
+
         await drill.RetireAsync(drill.Learner);
         await drill.Replica.KillAsync();
         await Task.WhenAll(drill.Voters.Select(voter => voter.LoseDiskAsync()));
@@ -124,11 +130,10 @@ internal static class RecoveryProcedures
             await drill.Operator.CopyAsync(copy, voter, voter.Data);
         }
 
-        await RestartAsync(
-            drill,
-            copies,
-            await drill.Operator.RunAsync(On(drill.Page(Volumes)["raftctl recover"], copies))
-        );
+        var backups = $"{drill.Page(Loss).Says("--backups")} {later}";
+        var printed = await drill.Operator.RunAsync(On(drill.Page(Volumes)["raftctl recover"], copies).Plus(backups));
+        _ = printed.Find("(?m)^disabled +token departed was deleted");
+        await RestartAsync(drill, copies, printed);
 
         // Two of the three volumes lack writes that the newest one knows of.
         _ = drill.Page(Volumes).Says("you must [accept the loss]");
