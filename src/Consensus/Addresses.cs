@@ -108,6 +108,14 @@ internal static class Addresses
     /// <summary>Whether a member's URL and peer address both have IP addresses, not DNS names.</summary>
     public static bool IsIp(Member member) => AddressOf(member.Url.Host) is not null && member.Peer.Ip is not null;
 
+    /// <summary>Whether a host is <c>localhost</c> or a loopback address, in any of its forms.</summary>
+    public static bool IsLoopback(string host) => AddressOf(host) is { } address && IPAddress.IsLoopback(address);
+
+    /// <summary>Whether two members have the same URL or peer address, in any of its forms.</summary>
+    public static bool Collide(Member one, Member other) =>
+        (one.Url.Scheme == other.Url.Scheme && one.Url.Port == other.Url.Port && IsSame(one.Url.Host, other.Url.Host))
+        || (one.Peer.Port == other.Peer.Port && IsSame(one.Peer.Host, other.Peer.Host));
+
     /// <summary>
     /// The endpoint on which a node listens. The arguments must have passed <see cref="CheckListen"/>.
     /// </summary>
@@ -147,6 +155,12 @@ internal static class Addresses
         && Ascii.IsValid(host)
         && Uri.CheckHostName(host) == UriHostNameType.Dns
         && !host[(host.TrimEnd('.').LastIndexOf('.') + 1)..].All(char.IsAsciiDigit);
+
+    private static bool IsSame(string host, string other) =>
+        host == other
+        || (
+            IpText.TryParse(host, out var one) && IpText.TryParse(other, out var two) && Equals(Unmap(one), Unmap(two))
+        );
 
     /// <summary>Whether a host is <c>0.0.0.0</c> or <c>::</c>, on which one can listen, but not be reached.</summary>
     private static bool IsWildcard(string host) =>

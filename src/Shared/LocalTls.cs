@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
@@ -49,6 +50,23 @@ internal static class LocalTls
             RemoteCertificateValidationCallback = accepts,
             ClientCertificateContext = own,
         };
+
+    /// <summary>
+    /// Whether a certificate's alternative names include a host. An IPv6 address may be in brackets, and an IPv4
+    /// address equals its IPv4-mapped form.
+    /// </summary>
+    public static bool Names(X509Certificate2 certificate, string host)
+    {
+        host = host.Trim('[', ']');
+        return certificate.MatchesHostname(host, allowCommonName: false)
+            || (
+                IPAddress.TryParse(host, out var ip)
+                && certificate.MatchesHostname(
+                    (ip.IsIPv4MappedToIPv6 ? ip.MapToIPv4() : ip.MapToIPv6()).ToString(),
+                    allowCommonName: false
+                )
+            );
+    }
 
     /// <summary>The name of the CA whose certificate a built chain lacks or does not trust; null for none.</summary>
     public static string? MissingIssuer(X509Chain chain) =>

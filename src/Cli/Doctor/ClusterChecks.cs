@@ -97,10 +97,17 @@ internal static class ClusterChecks
         }
 
         // Mismatch is the advice for a port that responds with the wrong protocol or certificate.
+        var members =
+            ExaminedNode.LeaderOf(nodes)?.View.Status!.Members
+            ?? [.. nodes.SelectMany(node => node.View.Status?.Members ?? [])];
         foreach (var node in nodes.Where(node => node.View is { Status: null, IsForeign: false, Denied: null }))
         {
-            var advice = node.View.IsReplica
-                ? "It is a read replica. If it stays unresponsive, the leader removes it after --forget-replicas."
+            var advice =
+                node.View.IsReplica
+                    ? "It is a read replica. If it stays unresponsive, the leader removes it after --forget-replicas."
+                : members.Count > 0 && members.All(member => member.Id != node.View.Id && member.Url != node.View.Url)
+                    ? "No member has this address. If its node was removed or replaced, do not start it again, and "
+                        + "delete the address from your context or endpoints."
                 : "Check whether the node is running, and read its log. If you start it "
                     + "again on its data directory, it will catch up.";
             yield return new Finding(

@@ -397,6 +397,17 @@ internal static class NodeChecks
 
     private static IEnumerable<Finding> Rotations(ExaminedNode node)
     {
+        if (node.Report?.Certificate is { Authority: null, TrustedAuthorities: not null })
+        {
+            yield return new Finding(
+                Severity.Warning,
+                "certificate",
+                node.Name,
+                "its certificate does not lead to a CA in its --tls-ca, so other nodes and clients may reject it",
+                "Append the intermediate CAs to the file of --tls-cert, or add the CA to that of --tls-ca."
+            );
+        }
+
         if (node.Report?.Certificate?.FilesProblem is { } problem)
         {
             yield return new Finding(

@@ -46,11 +46,10 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
             return new AuthenticationException("The server presented no certificate");
         }
 
-        // The brackets are those around an IPv6 address.
         var error =
             ChainError(certificate, chain, errors)
             ?? (
-                certificate.MatchesHostname(name.Trim('[', ']'), allowCommonName: false)
+                LocalTls.Names(certificate, name)
                     ? null
                     : new Defect(CertificateFault.WrongName, $"does not name {name}")
             );

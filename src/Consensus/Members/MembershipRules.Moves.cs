@@ -1,5 +1,3 @@
-using System.Net;
-
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <content>Decides on a change of a member's addresses, by which processes respond at the old and the new ones.</content>
@@ -116,15 +114,17 @@ internal sealed partial class MembershipRules
 
         var moved = move.Moved(leader);
         var isRemote = view.Current.Members.Any(other => other.Id != leader.Id && !IsLoopback(other.Member.Peer));
-        if (move.IsUrlDead || (isRemote && moved.Url.IsLoopback && !leader.Url.IsLoopback))
+        if (
+            move.IsUrlDead
+            || (isRemote && Addresses.IsLoopback(moved.Url.Host) && !Addresses.IsLoopback(leader.Url.Host))
+        )
         {
             return Addresses.Format(moved.Url);
         }
 
         return isRemote && IsLoopback(moved.Peer) && !IsLoopback(leader.Peer) ? moved.Peer.ToString() : null;
 
-        static bool IsLoopback(PeerAddress peer) =>
-            peer.Ip is { } ip ? IPAddress.IsLoopback(ip) : peer.Host == "localhost";
+        static bool IsLoopback(PeerAddress peer) => Addresses.IsLoopback(peer.Host);
     }
 
     /// <summary>

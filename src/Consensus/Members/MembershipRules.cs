@@ -215,7 +215,7 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout)
             : null;
 
     private static bool SharesAddress(ConfiguredMember one, ConfiguredMember other) =>
-        one.Member.Url == other.Member.Url || one.Member.Peer.Equals(other.Member.Peer);
+        Addresses.Collide(one.Member, other.Member);
 
     private MembershipDecision DecideRemoval(MembershipView view, ConfiguredMember gone) =>
         gone.IsVoter

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Security;
@@ -19,7 +20,8 @@ internal static class ConfigurationCheck
         DataFolder? folder = null;
         var fault =
             StartChecks.ReadFiles(ref options, time, log, out var backupStore)
-            ?? DataFolder.Inspect(options.Data, out folder);
+            ?? DataFolder.Inspect(options.Data, out folder)
+            ?? CheckPaths(options);
         backupStore?.Dispose();
         using (folder)
         {
@@ -46,6 +48,23 @@ internal static class ConfigurationCheck
             }
         );
         return ExitCode.Ok;
+    }
+
+    /// <summary>Finds what a start would learn only when it creates the data directory and the audit log.</summary>
+    private static StartFault? CheckPaths(NodeOptions options)
+    {
+        var audit = options.AuditLog ?? Path.Combine(options.Data, AuditLog.FileName);
+        var problem =
+            FileAbove(options.Data) is { } above ? $"data directory {options.Data} can't be created: {above} is a file"
+            : FileAbove(audit) is { } file ? $"the audit log {audit} can't be written: {file} is a file"
+            : Directory.Exists(audit) ? $"the audit log {audit} can't be written: it is a directory"
+            : null;
+        return problem is null ? null : new StartFault(ExitCode.DataFolder, problem);
+
+        static string? FileAbove(string path) =>
+            Path.GetDirectoryName(Path.GetFullPath(path)) is not { } parent ? null
+            : File.Exists(parent) ? parent
+            : FileAbove(parent);
     }
 
     private static StartFault? CheckFolder(NodeOptions options, DataFolder folder, ILogger log)
@@ -86,7 +105,9 @@ internal static class ConfigurationCheck
             options.Security.Certificates?.SetSelf(options.Self);
         }
 
-        return null;
+        return options.Specified is { Http: true, Peer: true } && ProtectionChecks.WhyNotBindable(options) is { } error
+            ? new StartFault(ExitCode.Usage, error)
+            : null;
     }
 
     /// <summary>Prints and counts the warnings, whatever <c>--log-level</c> says.</summary>

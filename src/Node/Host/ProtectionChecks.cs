@@ -60,7 +60,7 @@ internal static partial class ProtectionChecks
     public static StartFault? ListenFault(NodeOptions options, DataFolder folder)
     {
         // The advertised address may be a host name, which gives none to listen on.
-        if (Addresses.CheckListen(options.Http, options.Peer, options.Listen) is { } error)
+        if ((Addresses.CheckListen(options.Http, options.Peer, options.Listen) ?? WhyNotBindable(options)) is { } error)
         {
             return new StartFault(ExitCode.Usage, error);
         }
@@ -75,6 +75,21 @@ internal static partial class ProtectionChecks
             : folder.Record(start);
     }
 
+    /// <summary>Why no machine could listen on the node's two addresses; null if one could.</summary>
+    public static string? WhyNotBindable(NodeOptions options)
+    {
+        var (http, peer) = (options.HttpEndPoint, options.PeerEndPoint);
+        if (http.Equals(peer))
+        {
+            return $"--http and --peer would both listen on {http}: give them different ports";
+        }
+
+        // A URL does not keep the zone of its address.
+        return Array.Find([http.Address, peer.Address], one => one is { IsIPv6LinkLocal: true, ScopeId: 0 }) is { } bare
+            ? $"the link-local address {bare} needs a network interface: specify it as in --listen {bare}%eth0"
+            : null;
+    }
+
     /// <summary>Why a node without data exits when it meets a member that requires more of its clients.</summary>
     public static StartFault ExposureFault(string member, ClientAuthentication required) =>
         new(
@@ -86,7 +101,7 @@ internal static partial class ProtectionChecks
 
     private static bool IsLoopback(NodeOptions options) =>
         !LastStart.IsRemote(new Member(options.Node, options.Http, options.Peer))
-        && IPAddress.IsLoopback(options.Listen ?? IPAddress.Loopback);
+        && (options.Listen is null || Addresses.IsLoopback(options.Listen.ToString()));
 
     private static LastStart InferLastStart(NodeOptions options, DataFolder folder) =>
         AuditedStarts.Last(

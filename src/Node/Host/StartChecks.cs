@@ -3,9 +3,11 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Features.Backups.Archive;
+using RaftCluster.Node.Features.Sites;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Security;
+using RaftCluster.Node.Platform.Tracing;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;
@@ -24,7 +26,13 @@ internal static partial class StartChecks
         out IBackupStore? backupStore
     )
     {
-        foreach (var warning in options.Warnings)
+        // The files for other sites may be created or repaired while the node runs, so they don't prevent a start.
+        string?[] ofSites =
+        [
+            new SiteTokens(options.SiteTokens).FindProblem(),
+            options.SiteAuthorities is { } file ? SiteTrust.ProblemOf(file) : null,
+        ];
+        foreach (var warning in options.Warnings.Concat(ofSites.OfType<string>()))
         {
             LogOption(log, warning);
         }
@@ -32,6 +40,7 @@ internal static partial class StartChecks
         backupStore = null;
         var fault =
             NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security, options.JoinTokenFile)
+            ?? (options.Otlp is null ? null : CollectorClient.CheckFiles())
             ?? ScheduledBackups.OpenStore(options, time, log, out backupStore);
         options = options with { Security = security };
         return fault;

@@ -174,6 +174,30 @@ public sealed class DoctorTests
     }
 
     [Fact]
+    public void Node_that_is_no_longer_a_member_is_not_to_be_started_again()
+    {
+        var replaced = ExaminedNode.WithoutReport(
+            new(Id: null, new Uri("http://127.0.0.1:9"), Status: null, "refused")
+        );
+
+        var found = DoctorCommand.Examine([Patient("n1", ""), Patient("n2", ""), Patient("n3", ""), replaced]);
+
+        var advice = Assert.Single(found.Findings, finding => finding.Check == "reachable").Do;
+        Assert.Contains("do not start it again", advice, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Certificate_that_leads_to_no_trusted_CA_is_a_warning()
+    {
+        var node = Patient("n1", "");
+        var certificate = new CertificateInfo("CN=n1", _now, _now.AddDays(300)) { TrustedAuthorities = ["ca"] };
+
+        var found = DoctorCommand.Examine([node with { Report = node.Report! with { Certificate = certificate } }]);
+
+        Assert.Contains(found.Findings, finding => finding is { Check: "certificate", Severity: Severity.Warning });
+    }
+
+    [Fact]
     public void Profile_is_suggested_to_nodes_without_it_with_exit_code_0()
     {
         var found = DoctorCommand.Examine([With("n1", "profile"), With("n2", "zone"), Patient("n3", "")]);

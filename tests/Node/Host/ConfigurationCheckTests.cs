@@ -49,6 +49,18 @@ public sealed class ConfigurationCheckTests : IDisposable
     [InlineData($"{Node} --backup-folder @b --backup-recipients @short", ExitCode.Usage, "short")]
     [InlineData($"{Node} --first-start never", ExitCode.DataFolder, "forbids a new cluster")]
     [InlineData("--node n1 --data @token", ExitCode.DataFolder, "is a file")]
+    [InlineData("--node n1 --data @token/a/b", ExitCode.DataFolder, "token is a file")]
+    [InlineData($"{Node} --audit-log @other", ExitCode.DataFolder, "it is a directory")]
+    [InlineData($"{Node} --audit-log @token/audit", ExitCode.DataFolder, "token is a file")]
+    [InlineData($"{Node} --http http://localhost:8001 --peer 127.0.0.1:8001", ExitCode.Usage, "different ports")]
+    [InlineData($"{Node} --http http://[fe80::1%1]:8001 --insecure", ExitCode.Usage, "needs a network interface")]
+    [InlineData($"{Node} --site-tokens @missing", ExitCode.Ok, "--site-tokens can't be read")]
+    [InlineData($"{Node} --site-tokens @token", ExitCode.Ok, "must have the form 'SITE TOKEN'")]
+    [InlineData($"{Node} --site-ca @missing", ExitCode.Ok, "--site-ca can't be read")]
+    [InlineData($"{Node} --site-ca @token", ExitCode.Ok, "holds no certificate")]
+    [InlineData($"{Node} --peer [::ffff:127.0.0.2]:7001", ExitCode.Ok, "is valid")]
+    [InlineData($"{Node} --listen ::ffff:127.0.0.2", ExitCode.Ok, "is valid")]
+    [InlineData($"{Node} {Own} --http https://[::ffff:127.0.0.1]:8001 --tls-ca @ca.crt", ExitCode.Ok, "is valid")]
     public void New_node_is_checked_and_nothing_is_created(string options, int code, string text)
     {
         var before = Directory.GetFileSystemEntries(_folder.Path);
@@ -56,6 +68,17 @@ public sealed class ConfigurationCheckTests : IDisposable
         Expect(options, code, text);
 
         Assert.Equal(before, Directory.GetFileSystemEntries(_folder.Path));
+    }
+
+    [Fact]
+    public void Members_with_two_forms_of_one_address_are_rejected()
+    {
+        const string members = "n1=http://127.0.0.1:1/127.0.0.1:2,n2=http://127.0.0.1:3/[::ffff:127.0.0.1]:2";
+        var errors = new List<string>();
+
+        _ = MemberList.Read(members, errors.Add);
+
+        Assert.EndsWith("ids and addresses must differ", Assert.Single(errors), StringComparison.Ordinal);
     }
 
     [Fact]

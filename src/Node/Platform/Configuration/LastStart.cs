@@ -1,4 +1,3 @@
-using System.Net;
 using System.Text.Json.Serialization;
 
 namespace RaftCluster.Node.Platform.Configuration;
@@ -106,7 +105,7 @@ public sealed record LastStart
 
     /// <summary>Whether a node that advertises these addresses is meant to be reached from other machines.</summary>
     internal static bool IsRemote(Consensus.Member node) =>
-        !node.Url.IsLoopback || node.Peer.Ip is not { } peer || !IPAddress.IsLoopback(peer);
+        !Consensus.Addresses.IsLoopback(node.Url.Host) || !Consensus.Addresses.IsLoopback(node.Peer.Host);
 
     internal LastStart WithTls() =>
         this with

@@ -22,7 +22,7 @@ internal static class MemberList
                 continue;
             }
 
-            if (members.Find(other => Collides(other, member)) is { } other)
+            if (members.Find(other => other.Id == member.Id || Addresses.Collide(other, member)) is { } other)
             {
                 reportError(
                     $"has both '{Addresses.Format(member)}' and '{Addresses.Format(other)}': ids and addresses must "
@@ -65,7 +65,4 @@ internal static class MemberList
 
         return new Member(id, readUrl!, readPeer!);
     }
-
-    private static bool Collides(Member left, Member right) =>
-        left.Id == right.Id || left.Url == right.Url || left.Peer.Equals(right.Peer);
 }

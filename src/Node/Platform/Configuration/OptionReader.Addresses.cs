@@ -180,7 +180,7 @@ public sealed partial class OptionReader
 
     private void CheckLoopback(string name, IPAddress address)
     {
-        if (!IPAddress.IsLoopback(address))
+        if (!Addresses.IsLoopback(address.ToString()))
         {
             // A container gets its address from the image, and its other options as variables.
             var variable = SourceOf(name).StartsWith("RAFT_", StringComparison.Ordinal) ? " (RAFT_INSECURE=true)" : "";

@@ -337,10 +337,9 @@ internal sealed partial class NodeCertificates : IPeerProtection
         );
 
     // Whether a certificate's alternative names include a host. MatchesHostname throws for what is no host name, as a
-    // node's id may be. A URL has an IPv6 address in brackets, and a certificate does not.
+    // node's id may be.
     internal static bool MatchesHost(X509Certificate2 certificate, string host) =>
-        Uri.CheckHostName(host) != UriHostNameType.Unknown
-        && certificate.MatchesHostname(host.Trim('[', ']'), allowCommonName: false);
+        Uri.CheckHostName(host) != UriHostNameType.Unknown && LocalTls.Names(certificate, host);
 
     internal static IEnumerable<string> NamesOf(X509Certificate2 certificate)
     {

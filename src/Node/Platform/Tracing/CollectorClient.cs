@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Platform.Outbound;
 using RaftCluster.Shared;
 
@@ -28,6 +29,24 @@ internal static class CollectorClient
         }
 
         return new HttpClient(handler) { Timeout = timeout };
+    }
+
+    /// <summary>Why the files that the variables name prevent a start; null if they don't.</summary>
+    public static StartFault? CheckFiles()
+    {
+        try
+        {
+            Create(Timeout.InfiniteTimeSpan).Dispose();
+            return null;
+        }
+        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            return new StartFault(
+                ExitCode.Usage,
+                "a file in OTEL_EXPORTER_OTLP_CERTIFICATE, OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE or "
+                    + $"OTEL_EXPORTER_OTLP_CLIENT_KEY can't be used: {OneLine.Of(unread)}"
+            );
+        }
     }
 
     private static SslStreamCertificateContext ReadOwn(string file, string key)

@@ -38,6 +38,23 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
         return certificate is not null;
     }
 
+    /// <summary>Why a file can't serve as <c>--site-ca</c> now; null if it can.</summary>
+    public static string? ProblemOf(string file)
+    {
+        try
+        {
+            _ = Read(file);
+            return null;
+        }
+        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            return $"the file of --site-ca can't be read, so TLS connections to other sites fail: {unread.Message}";
+        }
+    }
+
+    private static X509Certificate2Collection Read(string file) =>
+        CertificateSet.Certificates(file, PemFile.Read(TextFile.ReadBytes(file)));
+
     /// <summary>Why a certificate is not accepted, as a sentence about the other site; null if it is.</summary>
     private string? FindProblem(string host, X509Certificate2? certificate, X509Chain? sent, SslPolicyErrors errors)
     {
@@ -46,14 +63,14 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
             return "the remote site presented no certificate";
         }
 
-        if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch))
+        if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch) && !LocalTls.Names(certificate, host))
         {
             return $"the remote site's certificate names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, "
                 + $"and not {host}";
         }
 
         // The system's CAs count only if no file names those of the other sites.
-        if (siteAuthorities is null && errors == SslPolicyErrors.None)
+        if (siteAuthorities is null && errors is SslPolicyErrors.None or SslPolicyErrors.RemoteCertificateNameMismatch)
         {
             return null;
         }
@@ -62,9 +79,7 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
         // fails, and supplies the reason for the message.
         try
         {
-            var authorities = (siteAuthorities ?? clusterAuthorities) is { } file
-                ? CertificateSet.Certificates(file, PemFile.Read(TextFile.ReadBytes(file)))
-                : [];
+            var authorities = (siteAuthorities ?? clusterAuthorities) is { } file ? Read(file) : [];
             var chainErrors = CertificateSet.StatusOf(
                 certificate,
                 authorities,

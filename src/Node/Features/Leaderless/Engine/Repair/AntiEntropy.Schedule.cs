@@ -41,7 +41,7 @@ internal sealed partial class AntiEntropy
 
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
-    /// <summary>Whether a node may lack rows whose hints were lost, in a restart or an overflow, or with a disk.</summary>
+    /// <summary>Whether a node may lack rows whose hints were lost, as in a restart or with a disk.</summary>
     public bool OwesComparisonTo(string node)
     {
         NoticeLostHints();
