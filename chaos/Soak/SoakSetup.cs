@@ -37,7 +37,7 @@ internal sealed class SoakSetup(
             .. Environment.IsPrivilegedProcess ? _dropRoot : [],
         ];
 
-    /// <summary>Runs clients with a created token, because the profile exempts the administrators' one.</summary>
+    /// <summary>Runs clients with a created token, because applications have one, and it can be revoked.</summary>
     public static async Task AsApplicationAsync(NodeProcess node, Func<Task> start)
     {
         using var connection = new HttpConnection(node.Http);

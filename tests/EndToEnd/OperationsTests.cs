@@ -21,11 +21,9 @@ public sealed class OperationsTests(SharedCluster shared) : SharedClusterTests(s
         await Cluster.SameStateAsync(1);
 
         var well = await ExamineAsync();
-        // How quick its disk and network are is this machine's business, and it has no backups or profile.
+        // How quick its disk and network are is this machine's business, and it has no backups.
         Assert.All(
-            well.Where(finding =>
-                finding.Check is not ("sync" or "elections" or "clock source" or "disk" or "backup" or "profile")
-            ),
+            well.Where(finding => finding.Check is not ("sync" or "elections" or "clock source" or "disk" or "backup")),
             finding => Assert.True(finding.Severity == "ok", $"{finding}")
         );
         Assert.Contains(

@@ -48,7 +48,7 @@ resources:
   limits: { memory: 2Gi }
 
 # Further options of the nodes, without the hyphens in front: { keep-history: 48h }. See docs/reference/configuration.md.
-# Add { profile: production } before you store real data.
+# With { profile: production }, 'raftctl doctor' checks the production checklist.
 options:
   log-format: json
 

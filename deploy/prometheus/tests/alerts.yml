@@ -367,6 +367,10 @@ tests:
   - name: RaftClusterOptionsDiffer fires
     interval: 1m
     input_series:
+      - series: 'raftcluster_build_info{job="raftcluster",instance="n1:8001",version="0.9.0"}'
+        values: '1x60'
+      - series: 'raftcluster_build_info{job="raftcluster",instance="n2:8001",version="0.9.0"}'
+        values: '1x60'
       - series: 'raftcluster_options_hash{job="raftcluster",instance="n1:8001"}'
         values: '5x60'
       - series: 'raftcluster_options_hash{job="raftcluster",instance="n2:8001"}'
@@ -388,6 +392,16 @@ tests:
   - name: RaftClusterOptionsDiffer stays quiet
     interval: 1m
     input_series:
+      - series: 'raftcluster_build_info{job="raftcluster",instance="n1:8001",version="0.9.0"}'
+        values: '1x60'
+      - series: 'raftcluster_build_info{job="raftcluster",instance="n2:8001",version="0.9.0"}'
+        values: '1x60'
+      - series: 'raftcluster_build_info{job="raftcluster",instance="n3:8001",version="0.8.0"}'
+        values: '1x60'
+      - series: 'raftcluster_options_hash{job="raftcluster",instance="n3:8001"}'
+        values: '7x60'
+      - series: 'raftcluster_is_voter{job="raftcluster",instance="n3:8001"}'
+        values: '1x60'
       - series: 'raftcluster_options_hash{job="raftcluster",instance="n1:8001"}'
         values: '5x60'
       - series: 'raftcluster_options_hash{job="raftcluster",instance="n2:8001"}'

@@ -113,6 +113,7 @@ internal static class DoctorCommand
         [
             .. ClusterChecks.Of(nodes),
             .. RedundancyChecks.Of(nodes, redundancy),
+            .. ProductionChecks.Of(nodes, redundancy),
             .. ClusterChecks.Incarnation(nodes, incarnation),
             .. nodes.SelectMany(node => NodeChecks.Of(node, report.LagOf(node.View))),
         ];

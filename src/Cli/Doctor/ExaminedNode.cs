@@ -77,6 +77,10 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
             peer.LinkFailure is not null && nodes.Any(other => other.Name == peer.Id && other.View.Status is not null)
         );
 
+    /// <summary>Whether its report shows that an option without a value is on.</summary>
+    internal bool HasSwitch(string name) =>
+        bool.TryParse(Report?.Options.GetValueOrDefault(name), out var isOn) && isOn;
+
     /// <summary>Whether both it and another member vote.</summary>
     internal bool ElectsWith(string other) =>
         View.Status?.Members.Count(member => member.Role == "voter" && (member.Id == Name || member.Id == other)) == 2;

@@ -16,6 +16,10 @@ internal static class RedundancyChecks
             .. Zones(nodes, info),
         ];
 
+    internal static string? ZoneOf(string id, IReadOnlyList<ExaminedNode> nodes, RedundancyInfo? info) =>
+        info?.Members.FirstOrDefault(one => one.Id == id)?.Zone
+        ?? nodes.FirstOrDefault(node => node.Name == id)?.Report?.Options.GetValueOrDefault("zone");
+
     private static Finding? FindingOf(RedundancyIssue problem, IReadOnlyList<ExaminedNode> nodes)
     {
         var placement = $"See 'raftctl table placement {problem.Table}'.";
@@ -42,8 +46,9 @@ internal static class RedundancyChecks
         var voters = members.FindAll(member => member.Role == "voter");
 
         // A cluster in one zone may be meant to be, so it does not change the exit code.
-        var hasSeveral = members.Select(ZoneOf).OfType<string>().Distinct().Count() > 1;
-        return from zone in voters.GroupBy(ZoneOf, voter => voter.Id)
+        var hasSeveral =
+            members.Select(member => ZoneOf(member.Id, nodes, info)).OfType<string>().Distinct().Count() > 1;
+        return from zone in voters.GroupBy(voter => ZoneOf(voter.Id, nodes, info), voter => voter.Id)
             let count = zone.Count()
             where zone.Key is not null && count > 1 && 2 * count >= voters.Count
             select new Finding(
@@ -54,9 +59,5 @@ internal static class RedundancyChecks
                     + "the cluster loses its quorum if that zone fails",
                 "Spread the voters over three zones, with 'raftctl member promote' and 'raftctl member demote'."
             );
-
-        string? ZoneOf(MemberInfo member) =>
-            info?.Members.FirstOrDefault(one => one.Id == member.Id)?.Zone
-            ?? nodes.FirstOrDefault(node => node.Name == member.Id)?.Report?.Options.GetValueOrDefault("zone");
     }
 }

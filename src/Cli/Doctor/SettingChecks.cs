@@ -7,31 +7,14 @@ internal static class SettingChecks
     {
         var reporting = nodes.Where(node => node.Report is not null).ToList();
         var members = reporting.FindAll(node => !node.View.IsReplica);
-        return [.. Authentication(reporting), .. Differences(members), .. Profile(members)];
-    }
-
-    private static IEnumerable<Finding> Profile(List<ExaminedNode> nodes)
-    {
-        // An explicit "none" is a decision.
-        var without = nodes.FindAll(node => !node.Report!.Options.ContainsKey("profile"));
-        if (without.Count > 0)
-        {
-            yield return new Finding(
-                Severity.Note,
-                "profile",
-                Node: null,
-                $"--profile production is not set at {NamesOf(without)}",
-                "Set it on each node before you store real data. For a cluster of 'raftctl up', stop it and add "
-                    + "--profile production to that command. See docs/reference/configuration.md."
-            );
-        }
+        return [.. Authentication(reporting), .. Differences(members)];
     }
 
     private static IEnumerable<Finding> Authentication(List<ExaminedNode> nodes)
     {
         var (option, strict) = nodes.FindAll(RequiresTokens) is [_, ..] withTokens
             ? ("--admin-token-file", withTokens)
-            : ("--tls-client-required", nodes.FindAll(RequiresCertificates));
+            : ("--tls-client-required", nodes.FindAll(node => node.HasSwitch("tls-client-required")));
         return from node in nodes
             where strict.Count > 0 && !strict.Contains(node)
             select new Finding(
@@ -43,9 +26,6 @@ internal static class SettingChecks
             );
 
         static bool RequiresTokens(ExaminedNode node) => node.Report!.AdminTokenCount is not null;
-
-        static bool RequiresCertificates(ExaminedNode node) =>
-            bool.TryParse(node.Report!.Options.GetValueOrDefault("tls-client-required"), out var isOn) && isOn;
     }
 
     private static IEnumerable<Finding> Differences(IEnumerable<ExaminedNode> nodes) =>

@@ -6,13 +6,7 @@ internal static class Examples
     private static readonly Dictionary<string, string[]> _all = new(StringComparer.Ordinal)
     {
         [""] = ["raftctl up", "raftctl status", "raftctl put greeting hello", "raftctl get greeting"],
-        ["up"] =
-        [
-            "raftctl up",
-            "raftctl up --profile production",
-            "raftctl up --replicas 2",
-            "raftctl up --nodes 5 --data ./data --http-port 9001",
-        ],
+        ["up"] = ["raftctl up", "raftctl up --replicas 2", "raftctl up --nodes 5 --data ./data --http-port 9001"],
         ["context"] =
         [
             "raftctl context add prod --endpoints https://10.0.0.1:8001 --ca certs/ca.crt --token-file admin-token",

@@ -45,7 +45,7 @@ internal static class UpCommand
         };
         var profile = new Option<string?>("--profile")
         {
-            Description = "The nodes' profile. With 'production', they reject what a production cluster would.",
+            Description = "The nodes' profile. With 'production', 'raftctl doctor' checks the production checklist.",
         };
         profile.AcceptOnlyFromAmong("none", "production");
         var noRestart = new Option<bool>("--no-restart") { Description = "Does not restart a node that dies." };

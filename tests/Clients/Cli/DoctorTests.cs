@@ -197,18 +197,24 @@ public sealed class DoctorTests
         Assert.Contains(found.Findings, finding => finding is { Check: "certificate", Severity: Severity.Warning });
     }
 
-    [Fact]
-    public void Profile_is_suggested_to_nodes_without_it_with_exit_code_0()
+    [Theory]
+    [InlineData("", "", "")]
+    [InlineData("none", "", "")]
+    [InlineData("production", "", "no zone is set at n1, n2, n3;TLS is not required at n1, n2, n3;tokens are not")]
+    [InlineData("production", "no schedule", "no node reports a backup from the last 26 hours")]
+    public void Checklist_is_advice_for_a_cluster_with_the_profile(string profile, string ill, string advice)
     {
-        var found = DoctorCommand.Examine([With("n1", "profile"), With("n2", "zone"), Patient("n3", "")]);
+        var found = DoctorCommand.Examine([With("n1"), With("n2"), With("n3")]);
 
-        Assert.Equal(0, found.ExitCode);
-        Assert.Contains(found.Findings, finding => finding.What == "--profile production is not set at n2");
+        var said = string.Join(';', found.Findings.Where(one => one.Check == "checklist").Select(one => one.What));
+        Assert.Contains(advice, said, StringComparison.Ordinal);
+        Assert.Equal((0, advice is ""), (found.ExitCode, said is ""));
 
-        static ExaminedNode With(string id, string option)
+        ExaminedNode With(string id)
         {
-            var node = Patient(id, "");
-            var report = node.Report! with { Options = new Dictionary<string, string> { [option] = "production" } };
+            var node = Patient(id, ill);
+            var options = new Dictionary<string, string> { [profile is "" ? "node" : "profile"] = profile };
+            var report = node.Report! with { Options = options };
             return node with { Report = report };
         }
     }
@@ -552,7 +558,6 @@ public sealed class DoctorTests
             },
             ElectionTimeoutMs = 600,
             Settings = [new("election-timeout", ill == "settings" && third ? "900ms" : "600ms", MustMatch: true)],
-            Options = new Dictionary<string, string> { ["profile"] = "production" },
             HeartbeatIntervalMs = 100,
             MaxClockSkewMs = 30_000,
             KeepHistoryMs = ill == "for ever" ? null : 86_400_000,

@@ -17,9 +17,14 @@ internal sealed record Setting(
 internal static class ClusterSettings
 {
     /// <summary>
-    /// Options of one machine or one start, and the profile, whose options are compared instead. A name that ends in a
-    /// dash is a prefix.
+    /// How the hash spells <c>--profile production</c>. These are the lines by which nodes of 0.8.0 hash it, so that an
+    /// upgrade does not change the hash.
     /// </summary>
+    private const string ProductionLines =
+        "max-write-work=5000 protect-columns=on strict-addresses=on strict-homes=on strict-removal=on "
+        + "strict-revocation=on strict-takeover=on unique-ids=on";
+
+    /// <summary>Options of one machine or one start, and the profile. A name that ends in a dash is a prefix.</summary>
     private static readonly string[] _local = (
         "node data http peer listen members join join- first-start promote replica cluster cluster-id site tls- "
         + "insecure priority zone weight accept-history-time rebuild restart-after-damage disk-reserve max-connections "
@@ -55,6 +60,7 @@ internal static class ClusterSettings
             let value = ValueOf(option, options)
             where !IsIn(_harmless, option) && value != OptionList.FormatDefault(option)
             select $"{option.Name}={value}";
+        lines = lines.Concat(options.IsProduction ? ProductionLines.Split(' ') : []);
         return XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(string.Join('\n', lines.Order(StringComparer.Ordinal))));
     }
 

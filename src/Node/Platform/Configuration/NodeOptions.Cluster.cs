@@ -16,7 +16,12 @@ public sealed partial record NodeOptions
     [CustomOption("data", "FOLDER", "where this node stores its data; created if it does not exist")]
     public required string Data { get; init; }
 
-    [ChoiceOption("profile", "NAME", "none=False production=True", "none, or production for the safer settings")]
+    [ChoiceOption(
+        "profile",
+        "NAME",
+        "none=False production=True",
+        "none, or production for a cluster with real data: 'raftctl doctor' then checks the production checklist"
+    )]
     public bool IsProduction { get; init; }
 
     [CustomOption("http", "URL", "the address of the HTTP API", Default = $"http://{DefaultHttp}")]

@@ -20,11 +20,6 @@ internal readonly record struct SpecifiedValue(string Text, string Source);
 /// </remarks>
 internal sealed class OptionSources
 {
-    /// <summary>
-    /// What <c>--profile production</c> stands for. Installations rely on this list, so another needs a new name.
-    /// </summary>
-    private const string ProductionProfile = "--unique-ids";
-
     private readonly Dictionary<string, SpecifiedValue> _specified = [];
     private readonly List<string> _errors;
     private readonly List<string> _warnings;
@@ -63,7 +58,6 @@ internal sealed class OptionSources
         {
             sources.ReadEnvironment(environment);
             sources.ReadFile();
-            sources.ReadProfile();
         }
 
         return sources;
@@ -231,17 +225,6 @@ internal sealed class OptionSources
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or ArgumentException)
         {
             _errors.Add($"{config.Source} {config.Text} can't be read: {OneLine.Of(unread)}");
-        }
-    }
-
-    private void ReadProfile()
-    {
-        if (this["profile"] is { } profile && profile.Text.Equals("production", StringComparison.OrdinalIgnoreCase))
-        {
-            foreach (var option in ProductionProfile.Split(' ').Select(static flag => flag[2..].Split('=')))
-            {
-                TryAdd(option[0], option is [_, var value] ? value : "true", profile.Source);
-            }
         }
     }
 

@@ -1,3 +1,4 @@
+using System.IO.Hashing;
 using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Tests.Node.Platform.Configuration;
@@ -7,7 +8,6 @@ public sealed class ClusterSettingsTests
     [Theory]
     [InlineData("--replace-dead-voters 600s", "replace-dead-voters 10m", true)]
     [InlineData("--max-value 2048", "max-value 2KiB", true)]
-    [InlineData("--profile production", "unique-ids on", true)]
     [InlineData("--webhook-allow b.example,a.example", "webhook-allow a.example,b.example", true)]
     [InlineData("--snapshot-rate 1MiB", "snapshot-rate 1MiB", false)]
     [InlineData("--idempotency-keep 1440m --priority 7 --log-level debug", "", false)]
@@ -20,6 +20,21 @@ public sealed class ClusterSettingsTests
         Assert.Equal(differs, string.Join(';', changed.Select(each => $"{each.Name} {each.Value}")));
         Assert.Equal(matters, changed.Exists(each => each.MustMatch));
         Assert.Equal(matters, ClusterSettings.HashOf(usual) != ClusterSettings.HashOf(other));
+    }
+
+    [Fact]
+    public void Profile_changes_no_setting_and_keeps_its_hash_in_an_upgrade()
+    {
+        var production = Read("--node n1 --data a --profile production");
+
+        Assert.Equal(ClusterSettings.Of(Read("--node n1 --data a")), ClusterSettings.Of(production));
+        Assert.Equal(
+            XxHash32.HashToUInt32(
+                "max-write-work=5000\nprotect-columns=on\nstrict-addresses=on\nstrict-homes=on\nstrict-removal=on\n"u8
+                    + "strict-revocation=on\nstrict-takeover=on\nunique-ids=on"u8
+            ),
+            ClusterSettings.HashOf(production)
+        );
     }
 
     private static NodeOptions Read(string line) =>

@@ -100,7 +100,7 @@ groups:
           summary: '{{ $labels.instance }} accepts unauthenticated clients that the other nodes reject'
           runbook: docs/runbooks/RaftClusterNodeWithoutAuthentication.md
       - alert: RaftClusterOptionsDiffer
-        expr: 'count by (job) (count_values by (job) ("hash", raftcluster_options_hash and on (job, instance) raftcluster_is_voter == 1)) > 1'
+        expr: 'max by (job) (count by (job, version) (count_values by (job, version) ("hash", raftcluster_options_hash * on (job, instance) group_left (version) raftcluster_build_info and on (job, instance) raftcluster_is_voter == 1))) > 1'
         for: 20m
         labels:
           severity: warning

@@ -25,7 +25,7 @@ internal sealed class SiteTokens(string? file)
             ),
         };
 
-    /// <summary>What is wrong with the file now; null if nothing is. It quotes no line, which may be a secret.</summary>
+    /// <summary>What is wrong with the file now; null if nothing is. It quotes no secret.</summary>
     public string? FindProblem()
     {
         try

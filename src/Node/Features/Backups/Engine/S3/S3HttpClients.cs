@@ -20,7 +20,7 @@ internal sealed class S3HttpClients : HttpClientFactory
         return new(handler) { Timeout = clientConfig.Timeout ?? Timeout.InfiniteTimeSpan };
     }
 
-    /// <summary>Accepts what the machine's trust store does. .NET's own rejection would not name a missing CA.</summary>
+    /// <summary>Accepts what the machine's trust store does. .NET's own rejection names no missing CA.</summary>
     private static bool Accept(object sender, X509Certificate? presented, X509Chain? chain, SslPolicyErrors errors)
     {
         if (errors == SslPolicyErrors.None)
