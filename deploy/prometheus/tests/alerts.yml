@@ -1465,7 +1465,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 evicts idempotency keys early, so a late retry may be applied twice'
+              summary: 'n1:8001 evicts idempotency keys early, so a late retry loses its outcome'
               runbook: docs/runbooks/RaftClusterIdempotencyKeysFull.md
   - name: RaftClusterIdempotencyKeysFull fires at the size limit
     interval: 1m
@@ -1481,7 +1481,7 @@ tests:
               job: 'raftcluster'
               instance: 'n1:8001'
             exp_annotations:
-              summary: 'n1:8001 evicts idempotency keys early, so a late retry may be applied twice'
+              summary: 'n1:8001 evicts idempotency keys early, so a late retry loses its outcome'
               runbook: docs/runbooks/RaftClusterIdempotencyKeysFull.md
   - name: RaftClusterIdempotencyKeysFull stays quiet
     interval: 1m

@@ -352,7 +352,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} evicts idempotency keys early, so a late retry may be applied twice'
+          summary: '{{ $labels.instance }} evicts idempotency keys early, so a late retry loses its outcome'
           runbook: docs/runbooks/RaftClusterIdempotencyKeysFull.md
       - alert: RaftClusterSiteLinkWaits
         expr: 'max by (job, site) (raftcluster_site_waiting) > 0'
