@@ -5,9 +5,6 @@ namespace RaftCluster.Chaos.Drills;
 /// <summary>The checks that follow every procedure. They leave the cluster healthy for the next one.</summary>
 internal static class CommonChecks
 {
-    /// <summary>What the production profile turns on. An option can turn each of them off again.</summary>
-    private static readonly string[] _strict = ["unique-ids"];
-
     public static async Task RunAsync(Drill drill)
     {
         drill.Note("==== the checks");
@@ -39,7 +36,6 @@ internal static class CommonChecks
 
         DrillException.ThrowUnless(
             Option("profile") == "production"
-                && _strict.All(name => Option(name) == "true")
                 && (Option("admin-token-file") ?? Option("join-token-file")) is not null
                 && Option("tls-cert") is not null
                 && Option("insecure") is null or "false"

@@ -19,7 +19,7 @@ internal sealed record Exchange(
     /// <summary>Under which it is sent.</summary>
     public string Key { get; init; } = "";
 
-    /// <summary>Gets the first answer's body, if that has a lease id or a fence which the model can't predict.</summary>
+    /// <summary>Gets the first answer, if that has a lease id or a fence, which the model can't predict.</summary>
     public Action<JsonElement>? Learn { get; init; }
 
     /// <summary>The first answer, when it is known.</summary>

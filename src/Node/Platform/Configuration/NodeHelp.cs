@@ -42,10 +42,7 @@ internal static class NodeHelp
         ),
         ("Who may connect", "tls- join-token-file insecure"),
         ("Who leads", "election-timeout heartbeat-interval failover priority max-clock-skew accept-history-time"),
-        (
-            "Requests",
-            "max- http-hosts allow-origin issuer-allow webhook-allow wait shutdown-delay " + "idempotency- unique-ids"
-        ),
+        ("Requests", "max- http-hosts allow-origin issuer-allow webhook-allow wait shutdown-delay idempotency-"),
         ("Log and snapshots", "snapshot- keep-log rebuild scrub-interval restart-after-damage"),
         ("Disk and history", "disk-reserve keep- sweep-rate"),
         ("Change feed", "feed-"),
