@@ -330,7 +330,10 @@ public sealed class RollingRestartTests : IAsyncLifetime
                 "GET",
                 "/v1/cluster/redundancy",
                 200,
-                $$"""{"problems":[{{why}}],"members":[{"id":"n2","reason":{{why}},"canStop":false}],"redundant":false,"degraded":true}"""
+                $$"""
+                {"redundant":false,"degraded":true,"problems":[{{why}}],
+                "members":[{"id":"n2","reason":{{why}},"canStop":false}]}
+                """
             );
         var prompt = Prompt();
 

@@ -33,8 +33,8 @@ internal sealed class S3HttpClients : HttpClientFactory
             $"the server's certificate is rejected ({errors}{string.Concat(statuses)})"
                 + (
                     chain is not null && LocalTls.MissingIssuer(chain) is { } issuer
-                        ? $": the certificate of {issuer} is missing or not trusted, and nodes download none. The server "
-                            + "must send its intermediate CAs, and this machine must trust its root CA"
+                        ? $": the certificate of {issuer} is missing or not trusted, and nodes download none. The "
+                            + "server must send its intermediate CAs, and this machine must trust its root CA"
                         : ""
                 )
         );
