@@ -102,6 +102,7 @@ public sealed class LostFileTests : ClusterTests
     {
         var learner = await Cluster.JoinAsync(Only, "--promote", "never");
         var (file, saved) = (Path.Combine(Data, "store", "CURRENT"), Path.Combine(Cluster.Folder, "saved"));
+        await Only.Client.PutAsync("kept", "1");
         Assert.Equal(201, (await Only.Client.SendAsync(HttpMethod.Put, "/v1/kv/code?ttl=10s", "1")).Status);
 
         File.Move(file, saved);
@@ -114,9 +115,10 @@ public sealed class LostFileTests : ClusterTests
             Assert.Equal("too-few-copies", (await client.SendAsync(HttpMethod.Get, "/v1/leases", null)).Code);
             Assert.Equal("too-few-copies", (await client.PutAsync("a", "1")).Code);
             Assert.Equal(200, (await client.SendAsync(HttpMethod.Get, "/v1/tables", null)).Status);
-            Assert.Equal(
-                200,
-                (await client.SendAsync(HttpMethod.Get, "/v1/kv/code", null, ("Raft-Consistency", "local"))).Status
+            Assert.Equal(200, (await client.GetAsync("kept", ("Raft-Consistency", "local"))).Status);
+            await Eventually.HoldsAsync(
+                "a local read hides the row",
+                async () => (await client.GetAsync("code", ("Raft-Consistency", "local"))).Status == 404
             );
         }
 
