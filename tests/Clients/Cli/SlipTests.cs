@@ -113,6 +113,17 @@ public sealed class SlipTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("token enable web", ExitCodes.Ok)]
+    [InlineData("token enable-role web", ExitCodes.NotFound)]
+    [InlineData("issuer enable web", ExitCodes.NotFound)]
+    public async Task Enabling_finds_only_its_own_kind(string line, int code)
+    {
+        await RunAsync("token create web --role read");
+
+        Assert.Equal(code, (await RunAsync(line)).Code);
+    }
+
+    [Theory]
     [InlineData("member remove n9", true)]
     [InlineData("member replace n9 n1 http://127.0.0.1:3 127.0.0.1:4", true)]
     [InlineData("member replace n9 n8 http://127.0.0.1:3 127.0.0.1:4", false)]

@@ -31,12 +31,19 @@ internal static class BackupFiles
         };
 
     /// <summary>Makes a full backup of a store.</summary>
+    /// <param name="store">The store.</param>
+    /// <param name="copy">The folder for its checkpoint.</param>
+    /// <param name="file">The file to write.</param>
+    /// <param name="stateVersion">The header's state version.</param>
+    /// <param name="of">The rest of the header.</param>
+    /// <param name="listsAccess">Whether it begins with the tokens, roles and issuers, as a node's does.</param>
     public static async Task<BackupHeader> FullAsync(
         RowStore store,
         string copy,
         string file,
         int stateVersion = 0,
-        BackupHeader? of = null
+        BackupHeader? of = null,
+        bool listsAccess = false
     )
     {
         var position = store.Checkpoint(copy);
@@ -48,14 +55,15 @@ internal static class BackupFiles
                 .Select(each => new BackupFile(each.Name, each.Length)),
         ];
         using var view = store.Read();
+        var access = listsAccess ? RowStore.Inspect(copy, AccessSummary.Encode) : null;
         var header = (of ?? Header).At(position, view.OldestRevision) with
         {
-            Files = files,
+            Files = access is null ? files : files.Insert(0, new BackupFile(AccessSummary.FileName, access.Length)),
             StateVersion = stateVersion,
         };
         await using var target = File.Create(file);
         using var writer = new BackupWriter(target);
-        await BackupContent.WriteFullAsync(writer, header, copy, TestContext.Current.CancellationToken);
+        await BackupContent.WriteFullAsync(writer, header, copy, TestContext.Current.CancellationToken, access: access);
         return header;
     }
 
