@@ -38,15 +38,14 @@ public sealed class SeededRestoreTests
         await new Story(seed, world, node).RunAsync(restores);
     }
 
-    /// <param name="Number">Tells it from all other revocations.</param>
+    /// <summary>The number tells it from an equal revocation of another branch.</summary>
     private sealed record Revocation(int Number, long Revision, string Caller);
 
     /// <param name="Made">The revocations in a history.</param>
     /// <param name="Lifted">Those, of any history, whose callers this one has let in afterwards.</param>
     private sealed record Past(ImmutableList<Revocation> Made, ImmutableHashSet<Revocation> Lifted);
 
-    /// <param name="Chain">The files that restore it. It is the last.</param>
-    /// <param name="Shows">The revocations in its own revisions.</param>
+    /// <summary>A file, which is the last of the chain that restores it, and the revocations that it has.</summary>
     private sealed record Backup(string[] Chain, long Revision, Past Past, List<Revocation> Shows);
 
     private sealed class Line(AccessWorld.Cluster cluster, Past past)
