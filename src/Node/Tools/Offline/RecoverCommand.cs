@@ -33,7 +33,7 @@ internal static class RecoverCommand
         --accept-empty-tables continues even if leaderless tables that were created after that entry would start empty.
         The new cluster keeps the history, and continues above all revisions of the old one. Overdue rows are deleted.
         Tokens, roles and issuers are disabled if the nodes' archive or another directory shows them as changed or gone.
-        --backups names more archives or files for that. It takes --identity, --insecure and the --s3- options of 'backup'.
+        --backups names more archives or files. --identity, --insecure and the --s3- options are those of 'backup'.
         --replace-site resumes the links to other sites at the start. Without it they wait for 'raftctl site name'.
         Exit codes: 0 shown or done, 2 usage, 3 the directories can't be used, 5 disk error, 6 disk full.
         """;
