@@ -1,5 +1,6 @@
 using System.Text.Json;
 using RaftCluster.Cli;
+using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Cli;

@@ -62,7 +62,7 @@ internal static class RecoverCommand
             backups,
             replaces,
         };
-        var archive = new ArchiveOptions(command, choosesFiles: false);
+        var archive = new ArchiveOptions(command, terminal, choosesFiles: false);
         command.SetAction(
             CommandContext.Action(
                 terminal,

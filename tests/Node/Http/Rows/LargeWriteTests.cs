@@ -179,7 +179,7 @@ public sealed class LargeWriteTests
 
     private static string With(string key, string item) => item.Replace("KEY", key, StringComparison.Ordinal);
 
-    /// <param name="keys">Each character is a key.</param>
+    /// <remarks><paramref name="keys"/>: Each character is a key.</remarks>
     private static string ForEach(string keys, string item) =>
         string.Join(',', keys.Select(key => With($"{key}", item)));
 

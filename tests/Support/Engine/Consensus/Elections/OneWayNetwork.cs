@@ -22,9 +22,6 @@ internal sealed class OneWayNetwork : IAsyncDisposable
 
     /// <summary>Starts every node of a cluster, all of which reach each other by a new network.</summary>
     /// <param name="cluster">The cluster.</param>
-    /// <param name="cut">
-    /// A node that the others never hear of; null for none. Once all are there, they may have a leader at any moment.
-    /// </param>
     public static async Task<OneWayNetwork> StartAsync(TestCluster cluster)
     {
         var network = new OneWayNetwork();
