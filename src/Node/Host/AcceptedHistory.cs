@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Host;
 
@@ -23,7 +24,7 @@ internal static class AcceptedHistory
         {
             if (!options.AcceptHistoryTime)
             {
-                File.Delete(path);
+                DirectoryEntries.Delete(path);
             }
             else if (
                 File.Exists(path)

@@ -69,6 +69,7 @@ internal static class StoreCheckpoint
             folder,
             database =>
             {
+                database.UsesFormer = StoreFormat.UsesFormer(database);
                 var (position, floor) = (StoreFormat.ReadPosition(database), StoreFormat.ReadFloor(database));
                 using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.TimelineList]);
                 var timelines = note.Found ? Timelines.Decode(note.Bytes) : [];

@@ -86,7 +86,7 @@ public sealed class OwnWriteTests : DeviceTests
         await WriteAsync("PUT", "/v1/tables/tasks", With(1));
         await ada.SyncAsync();
 
-        await WriteAsync("PUT", "/v1/tables/tasks", Device.Definition());
+        await WriteAsync("DELETE", "/v1/tables/tasks/columns/n");
         await WriteAsync("PUT", "/v1/tables/tasks", With(2));
         await WriteAsync("PUT", "/v1/tables/tasks", With(1));
         await ada.SyncAsync();

@@ -59,7 +59,7 @@ public sealed class DashboardTests
     [Fact]
     public void Every_metric_is_in_a_dashboard_or_an_alert_or_listed_as_exempt()
     {
-        string[] seldom = ["raftcluster_backup_last_revision"];
+        string[] seldom = ["raftcluster_backup_last_revision", "raftcluster_oldest_revision"];
         var alerts = File.ReadAllText(Path.Combine(Repository.Root, "deploy/prometheus/rules/alerts.yml"));
         var shown = string.Join('\n', Dashboards.Queries().Select(query => query.Expression).Append(alerts));
 

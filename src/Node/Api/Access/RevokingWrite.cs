@@ -33,7 +33,7 @@ internal abstract class CredentialRemoval(string table, string name, Problem abs
         if (OwnSite.Read(rows) is not null)
         {
             operations.Add(new Operation.Delete(SystemTables.Revoked, RevocationNotice.RemovalKeyOf(table, name)));
-            operations.AddRange(RevocationNotice.OfChange(request.Node, rows, table, name, after: null));
+            operations.AddRange(RevocationNotices.OfChange(request.Node, rows, table, name, after: null));
         }
 
         return Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of([.. operations])));

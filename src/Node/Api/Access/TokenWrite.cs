@@ -1,4 +1,5 @@
 using System.Text;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
@@ -26,7 +27,7 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Re
 
         var value = row.ToJson();
         var put = new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), value, SystemTables.ContentType);
-        var notices = RevocationNotice.OfChange(request.Node, rows, SystemTables.Tokens, name, value);
+        var notices = RevocationNotices.OfChange(request.Node, rows, SystemTables.Tokens, name, value);
         return Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of([put, .. notices])));
     }
 
@@ -76,7 +77,7 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Re
     private bool IsRevoked(IRowReader rows) =>
         Revocations.HasToken(rows, name, row.Hash.AsSpan())
         || (
-            RevocationNotice.Find(rows, RevocationNotice.IdOf(name, row)) is not null
+            RevocationNotice.Find(rows, RevocationNotices.IdOf(name, row)) is not null
             && TokenRow.Find(rows, name)?.Hash.AsSpan().SequenceEqual(row.Hash.AsSpan()) != true
         );
 }

@@ -48,7 +48,7 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
 
     public override ValueTask<Decision> DecideAsync(RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
-        using (var rows = request.Node.Store.Read())
+        using (var rows = request.ReadRows())
         {
             _forgetDrops = ProtectedDrops.ForgetAll(rows, TableName);
         }

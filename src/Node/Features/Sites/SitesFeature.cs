@@ -27,6 +27,7 @@ internal sealed class SitesFeature(Func<IRowReader, Transaction?> findMigration)
         {
             Transfers = node.Budgets.SiteTransfers,
             OutcomeLimits = ((long)node.Options.IdempotencyKeep.TotalMilliseconds, node.Options.IdempotencyKeys),
+            NoticeIdOf = static (name, value) => RevocationNotices.IdOf(name, TokenRow.Read(value)),
             IsKeptAlive = node.Leases.IsKeptAlive,
             IsDiskLow = () => DiskSpaceChecks.IsLow(node),
         };

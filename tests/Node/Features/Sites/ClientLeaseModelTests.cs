@@ -37,7 +37,12 @@ public sealed class ClientLeaseModelTests
         one.Do(Put("a", lease));
         two.Hear(one);
         var (proxy, created) = (two.Leased("a")!.Value.Lease, two.Revision);
-        two.Do(new Operation.Put("local", Bytes("k"), Bytes("v"), null, new LeaseChoice(proxy, 0)));
+
+        // Only older entries can put a row of an unshared table on a proxy.
+        two.DoIn(
+            EntryFormats.Floor,
+            new Operation.Put("local", Bytes("k"), Bytes("v"), null, new LeaseChoice(proxy, 0))
+        );
         two.Set("a", null);
         two.Drop("local");
         one.Do(Put("b", lease));

@@ -167,21 +167,21 @@ public sealed class FailoverRetryTests : IDisposable
     }
 
     [Fact]
-    public async Task Unmarked_retry_gets_its_reads_from_the_home_while_that_responds()
+    public async Task Unmarked_retry_whose_reads_are_at_the_home_is_reported_as_applied()
     {
         const string Reading = $$"""{"then":[{{Add}},{"op":"get","table":"t","key":"k"}]}""";
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await ShareAsync(Homes, eu, us);
-        await SendAsync();
+        Assert.Equal(200, (await SendAsync(eu)).Status);
+        await us.SeesAsync("k", """{"n":1}""");
 
-        var replayed = await SendAsync();
-        await us.WriteAsync("PUT", "/v1/sites/eu", UrlsOf(eu).Replace("http:", "https:", StringComparison.Ordinal));
+        Assert.Equal("applied", (await SendAsync(us)).Outcome);
 
-        Assert.Equal((200, "true"), (replayed.Status, replayed["Raft-Replayed"]));
-        Assert.Equal("applied", (await SendAsync()).Outcome);
+        Assert.Equal("""{"n":1}""", (await eu.GetAsync(Counter)).Text);
 
-        Task<Answer> SendAsync() => us.SendAsync("POST", "/v1/txn", Reading, "Idempotency-Key: a", Patiently);
+        static Task<Answer> SendAsync(TestNode site) =>
+            site.SendAsync("POST", "/v1/txn", Reading, "Idempotency-Key: a", Patiently);
     }
 
     [Fact]

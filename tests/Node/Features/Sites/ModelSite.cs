@@ -291,10 +291,12 @@ internal sealed class ModelSite : IDisposable
         _store.Apply(_store.Applied.Index + 1, 1, _log[^1]);
     }
 
-    public void Do(params Operation[] operations)
+    public void Do(params Operation[] operations) => DoIn(EntryCodec.Format, operations);
+
+    public void DoIn(byte format, params Operation[] operations)
     {
         ReadOnlyMemory<byte> transaction = EntryCodec.EncodeTransaction(Transaction.Of(operations));
-        _log.Add(EntryCodec.ComposeEntryForVersion(EntryCodec.Format, new(1, 2), _clock(), [transaction]));
+        _log.Add(EntryCodec.ComposeEntryForVersion(format, new(1, 2), _clock(), [transaction]));
         Assert.IsType<Outcome.Transacted>(Assert.Single(_store.Apply(_store.Applied.Index + 1, 1, _log[^1])));
     }
 

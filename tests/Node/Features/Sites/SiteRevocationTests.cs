@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Features.SignIn;
 using RaftCluster.Tests.Node.Http;

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Features.SignIn;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;

@@ -71,7 +71,7 @@ internal sealed class AccessRows(NodeSession session, EtcdProposals proposals, E
                 current = key.Length == 0 ? null : rows.Get(table, key, rows.Position.Revision);
                 next = edit(rows, current);
                 notices = next.Rejection is null
-                    ? RevocationNotice.OfChange(call.Node, rows, table, name, next.Value)
+                    ? RevocationNotices.OfChange(call.Node, rows, table, name, next.Value)
                     : [];
             }
 

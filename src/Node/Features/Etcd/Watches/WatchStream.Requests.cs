@@ -112,7 +112,7 @@ internal sealed partial class WatchStream
     /// </summary>
     private RevisionGap? FindDivergence(long start)
     {
-        using var rows = api.Store.Read();
+        using var rows = session.Read();
         return start < rows.OldestRevision ? null : rows.Gaps.FindDivergence(start);
     }
 

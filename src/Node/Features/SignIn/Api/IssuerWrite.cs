@@ -87,7 +87,7 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
         }
 
         using var rows = request.ReadRows();
-        var notices = RevocationNotice.OfChange(request.Node, rows, SystemTables.Issuers, name, _issuer.ToJson());
+        var notices = RevocationNotices.OfChange(request.Node, rows, SystemTables.Issuers, name, _issuer.ToJson());
         return old is null && issuers.All.Length >= IssuerDirectory.MaxIssuers
             ? Plan.Reject(new(ProblemCode.Conflict, $"a cluster may have at most {IssuerDirectory.MaxIssuers} issuers"))
             : Plan.Propose(_issuer.EncodePut(notices));

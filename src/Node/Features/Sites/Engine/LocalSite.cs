@@ -31,6 +31,9 @@ internal sealed partial record LocalSite(
     /// <summary>Whether this leader has received a keep-alive for a lease (by its id) that is still alive.</summary>
     public Func<long, bool> IsKeptAlive { get; init; } = static _ => false;
 
+    /// <summary>The id of the notice that would revoke a token, from its name and its row's value.</summary>
+    public Func<string, ReadOnlyMemory<byte>, string> NoticeIdOf { get; init; } = static (_, _) => "";
+
     /// <summary>The revision that this node had applied when it became the leader.</summary>
     public long LeaderSince { get; init; }
 

@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
-using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Sites;
@@ -152,7 +152,7 @@ internal sealed partial class RevocationSync(LocalSite local, ILogger log)
             )
             {
                 var name = Encoding.UTF8.GetString(row.Key.Span);
-                if (removed.Contains(RevocationNotice.IdOf(name, TokenRow.Read(row.Value))))
+                if (removed.Contains(local.NoticeIdOf(name, row.Value)))
                 {
                     changes.Add((Removal(SystemTables.Tokens, name, row), $"the token {name}"));
                 }

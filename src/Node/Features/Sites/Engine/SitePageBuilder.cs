@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Collections.Immutable;
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;

@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
-namespace RaftCluster.Node.Api;
+namespace RaftCluster.Node.Core.Identity;
 
 /// <summary>
 /// What a <see cref="RevocationNotice"/> needs of a row of <see cref="SystemTables.Issuers"/>. The feature for JWTs
