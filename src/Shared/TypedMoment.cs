@@ -44,6 +44,18 @@ internal static class TypedMoment
         }
 
         var zone = clock.LocalTimeZone;
+
+        // .NET takes a TZ that names no file of a zone for UTC, although other programs read rules such as CET-1.
+        if (
+            zone.Id == "UTC"
+            && Environment.GetEnvironmentVariable("TZ") is { } named
+            && named.AsSpan().TrimStart(':') is not ("" or "UTC" or "UTC0" or "GMT0")
+            && !File.Exists(named.TrimStart(':'))
+        )
+        {
+            return $"is a local time, but TZ={named} is not the name of a zone, such as Europe/Oslo: add an offset";
+        }
+
         if (zone.IsInvalidTime(local) || zone.IsAmbiguousTime(local))
         {
             return $"is a time that the clocks of the zone {zone.Id} skip or repeat: add its offset, such as +01:00";

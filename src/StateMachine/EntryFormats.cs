@@ -14,4 +14,7 @@ public static class EntryFormats
 
     /// <summary>The transaction with which a restore or a recovery skips revisions.</summary>
     public const byte RevisionGaps = 11;
+
+    /// <summary>From this state version on, every leader saves the lease clock while there is any lease.</summary>
+    public const byte ClockOfRenewedLeases = 11;
 }

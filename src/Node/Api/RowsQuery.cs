@@ -44,9 +44,12 @@ internal class RowsQuery
 
     /// <summary>The error for a revision in a gap. As after a compaction, clients read the rows again.</summary>
     public static Problem Skipped(IRowReader view, long revision, RevisionGap gap, string field) =>
+        Skipped(view, $"revision {revision}", gap, field);
+
+    public static Problem Skipped(IRowReader view, string point, RevisionGap gap, string field) =>
         new(
             ProblemCode.Compacted,
-            $"revision {revision} is not in this cluster's history: the cluster was restored or recovered to revision "
+            $"{point} is not in this cluster's history: the cluster was restored or recovered to revision "
                 + $"{gap.After}, and continues at {gap.End}",
             field
         )

@@ -53,6 +53,19 @@ public sealed class TablePromptTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Old_script_brings_a_dropped_column_back_only_with_yes()
+    {
+        const string Old = "table create users -c name:string -c logins:number=0 --or-change";
+        await RunAsync("table drop-column users logins");
+
+        await RunAsync(Old, ExitCodes.Rejected);
+        Assert.Equal("""{"name":"Ada"}""", await RunAsync("row get users a/2"));
+
+        await RunAsync($"{Old} --yes");
+        Assert.Equal("""{"name":"Ada","logins":17}""", await RunAsync("row get users a/2"));
+    }
+
+    [Fact]
     public async Task Script_adds_a_column_without_yes_and_narrows_it_only_with_it()
     {
         const string Change = "table create users -c name:string -c logins:number=0 --or-change -c note:";

@@ -92,6 +92,8 @@ public sealed partial class UndoCommandTests
         Assert.Contains("raftctl table add-column t 'h:number?'", left.Error, StringComparison.Ordinal);
         var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri };
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("table", "add-column", "t", "h:number?"));
+        var again = await UndoAsync(node, before, ExitCodes.Rejected, $"--until-revision {before + 1} --yes");
+        Assert.Contains("back, undo with \"--column 'h' --overwrite", again.Error, StringComparison.Ordinal);
         await UndoAsync(node, before, ExitCodes.Ok, "--column h --overwrite --yes");
         Assert.Equal("a b", await node.KeysAsync("where=h:eq:7"));
     }

@@ -95,6 +95,16 @@ internal static class TokenCommand
                     var tokenName = context.Parsed.GetRequiredValue(name);
                     var keeps = context.Parsed.GetValue(ifMissing);
                     var isLive = await IsLiveAsync(context, client, tokenName, mustKnow: keeps);
+                    if (isLive && keeps && await IsDisabledAsync(context, client, tokenName))
+                    {
+                        return context.Fail(
+                            ExitCodes.Rejected,
+                            "disabled",
+                            $"the token '{tokenName}' exists, but a restore has disabled it",
+                            "Enable it with 'raftctl token enable', or replace it: run this without --if-missing."
+                        );
+                    }
+
                     if (isLive && keeps)
                     {
                         await terminal.Error.WriteLineAsync($"raftctl: the token '{tokenName}' exists, and was kept.");
@@ -155,6 +165,9 @@ internal static class TokenCommand
             return false;
         }
     }
+
+    private static async Task<bool> IsDisabledAsync(CommandContext context, RaftClusterClient client, string name) =>
+        (await client.Tokens.ListAsync(context.Cancellation)).Any(token => token.Name == name && token.Disabled);
 
     /// <summary>
     /// Whether a value of <c>--on</c> looks like <c>kv/a/,kv/b/</c> or <c>orders,users</c>. Any other comma may be part

@@ -80,7 +80,7 @@ internal sealed partial class TableCreateCommand
 
     private readonly Option<bool> _yes = new("--yes")
     {
-        Description = "Drops or narrows columns without asking for confirmation. A script needs it for that.",
+        Description = "Drops, narrows or brings back columns without asking. A script needs it for that.",
     };
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
@@ -271,7 +271,11 @@ internal sealed partial class TableCreateCommand
         }
 
         Func<TableDefinition?, Task<bool>>? mayNarrow = context.Parsed.GetValue(_columns) is { Length: > 0 } kept
-            ? found => MayNarrowAsync(context, found, kept.Select(static column => column.Name))
+            ? async found =>
+            {
+                await RejectRevivalAsync(context, client, table, found, kept);
+                return await MayNarrowAsync(context, found, kept.Select(static column => column.Name));
+            }
             : null;
         var changed = await TableChange.ApplyAsync(client, table, Change, options, mayNarrow, context.Cancellation);
         if (changed is DefineResult.Defined && unchangedQuorums.Length > 0)
@@ -283,6 +287,30 @@ internal sealed partial class TableCreateCommand
         }
 
         return await TableReport.PrintAsync(context, table, changed, rejectionReason: "its definition has changed");
+    }
+
+    /// <summary>Keeps an old script from undoing a drop. Only the node knows of drops, and its ensure rejects them.</summary>
+    private async Task RejectRevivalAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string table,
+        TableDefinition? found,
+        Column[] named
+    )
+    {
+        if (
+            found?.Columns is { } existing
+            && !context.Parsed.GetValue(_yes)
+            && named.ExceptBy(existing.Select(static one => one.Name), static one => one.Name).ToArray()
+                is [_, ..] added
+        )
+        {
+            var columns = new TableDefinition
+            {
+                Columns = [.. added.Select(static one => new Column(one.Name, ColumnType.Any) { Nullable = true })],
+            };
+            _ = await client.Tables.EnsureSchemaAsync(table, columns, new() { DryRun = true }, context.Cancellation);
+        }
     }
 
     /// <summary>Names the columns that would go. Returns whether the user has agreed, if only by --yes.</summary>

@@ -18,8 +18,11 @@ internal sealed class UndoReport(UndoRequest request, UndoSource before, UndoSou
 
     internal required bool WasDropped { get; init; }
 
-    /// <summary>The earlier columns that the table no longer has.</summary>
+    /// <summary>The earlier columns that were dropped, so that their values are not restored.</summary>
     internal required Column[] DroppedColumns { get; init; }
+
+    /// <summary>The table's present columns. A dropped one may have been added again.</summary>
+    internal required string[] Existing { get; init; }
 
     // The first four counters are of rows that the undone changes have deleted, updated, inserted, or left alone.
     internal long Missing { get; set; }
@@ -99,6 +102,7 @@ internal sealed class UndoReport(UndoRequest request, UndoSource before, UndoSou
                 "rows-rejected",
                 $"{Rejected.Count} rows do not fit the table as it is now, such as {first}",
                 "The others were written. Remove the cause, and run this again."
+                    + (LeavesRows ? $" Some rows have a later write too. {AdviceOnLeftRows}" : "")
             ),
             _ when indexFailure is not null => (
                 "index-failed",
@@ -112,15 +116,23 @@ internal sealed class UndoReport(UndoRequest request, UndoSource before, UndoSou
             ),
             { Planned: 0, DroppedColumns: [var column, ..] } => (
                 "column-dropped",
-                $"no row was written, and the column {Shown(column.Name)} stays dropped",
+                $"no row was written, and the dropped column {Shown(column.Name)} is not restored",
                 $"To bring it back, {RecipeFor(column)}."
+            ),
+            { Planned: 0, Leased: [var key, ..] } => (
+                "rows-left",
+                $"no row was written: the rows to restore had a lease or a ttl, such as {Shown(key)}",
+                "--with-leased restores them as permanent rows."
             ),
             _ => null,
         };
 
     private string RecipeFor(Column column) =>
-        $"run \"raftctl table add-column {request.Plan.Table} '{column.Name}:{ColumnText.TypeNameOf(column)}?'\", and "
-        + $"then undo with \"--column '{column.Name}' --overwrite\", from just before the drop and without an end point";
+        (
+            Existing.Contains(column.Name)
+                ? ""
+                : $"run \"raftctl table add-column {request.Plan.Table} '{column.Name}:{ColumnText.TypeNameOf(column)}?'\", and then "
+        ) + $"undo with \"--column '{column.Name}' --overwrite\", from just before the drop and without an end point";
 
     private void AddAdvice()
     {
@@ -139,8 +151,9 @@ internal sealed class UndoReport(UndoRequest request, UndoSource before, UndoSou
                 after is null && Newer > 0
                     ? "no earlier row is missing or changed. To delete rows that a mistake has inserted, add its end "
                         + "with --until-time or --until-revision"
-                    : "no row needs a write. If the mistake is still there, specify an earlier point: "
-                        + "'raftctl watch --since TIME' shows the changes with their revisions"
+                : Unchanged + Newer == 0 ? "no row is in that table or has that prefix, then or now"
+                : "no row needs a write. If the mistake is still there, specify an earlier point: "
+                    + "'raftctl watch --since TIME' shows the changes with their revisions"
             );
         }
     }

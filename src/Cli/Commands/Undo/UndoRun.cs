@@ -32,8 +32,14 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
             WasDropped = now.Definition is null,
             DroppedColumns =
                 request.Only is [] && now.Definition is { } present
-                    ? [.. new ColumnChanges(before.Definition!, present).Dropped]
+                    ?
+                    [
+                        .. new[] { after?.Definition ?? present, present }
+                            .SelectMany(later => new ColumnChanges(before.Definition!, later).Dropped)
+                            .DistinctBy(static column => column.Name),
+                    ]
                     : [],
+            Existing = [.. (now.Definition?.Columns ?? []).Select(static column => column.Name)],
         };
         report.Notes.AddRange(note is null ? [] : [note]);
         report.Notes.AddRange(DescribeLimits(before.Definition!, now.Definition));
@@ -183,7 +189,8 @@ internal sealed class UndoRun(CommandContext context, RaftClusterClient live, Un
                     { Leaderless: not null } => "a leaderless table has no conditional writes",
                     { Columns: { } all }
                         when request.Only.Except(all.Select(column => column.Name)).FirstOrDefault() is { } name =>
-                        $"the column '{name}' must exist before the changes to undo, after them, and now",
+                        $"the column '{name}' must exist before the changes to undo, after them, and now. If it was "
+                            + "dropped, add it with 'raftctl table add-column', and leave out the end point",
                     _ => null,
                 }
             )

@@ -1,3 +1,5 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Operations.Retention;
 using RaftCluster.StateMachine;
@@ -69,6 +71,19 @@ internal sealed class TableListing : Lookup
 
             // Find the revision that was current at that time: the oldest one that a retention of zero would keep.
             revision = HeldHistory.FloorOf(view, new RetentionPolicy(Age: TimeSpan.Zero, Revisions: null), end);
+
+            // A restore's own revisions have the time of the last restored one, and its gap ends at the time of the
+            // restore. What happened between the two is lost.
+            var (asked, found) = (UnixTime.ToMicroseconds(at), ChangeTimes.Of(view, revision));
+            var gap = view.Gaps.Listed.FirstOrDefault(one =>
+                one.End <= revision && one.Time == found && asked < one.End
+            );
+            if (gap.End > 0 && (asked > gap.Time || gap.After < view.OldestRevision))
+            {
+                return new Result.Rejected(RowsQuery.Skipped(view, "that time", gap, "at"));
+            }
+
+            revision = gap.End > 0 ? gap.After : revision;
         }
 
         var definitions = request.Node.Definitions;

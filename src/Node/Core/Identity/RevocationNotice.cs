@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
@@ -24,6 +25,10 @@ internal sealed record RevocationNotice(string Id, long At, string? Subject = nu
 {
     /// <summary>How long a notice outlasts its token's expiry, because another site may have set a later one.</summary>
     public static readonly TimeSpan Grace = TimeSpan.FromDays(30);
+
+    /// <summary>Whether a link has brought it, so that this site's administrator may not know of it.</summary>
+    [JsonIgnore]
+    public bool IsHeard { get; init; }
 
     private static ReadOnlySpan<byte> Prefix => "notice/"u8;
 
@@ -56,7 +61,10 @@ internal sealed record RevocationNotice(string Id, long At, string? Subject = nu
             json.GetProperty("at").GetInt64(),
             json.TryGetProperty("subject", out var subject) ? subject.GetString() : null,
             json.TryGetProperty("expires", out var expires) ? expires.GetDateTimeOffset() : null
-        );
+        )
+        {
+            IsHeard = json.TryGetProperty("heard", out _),
+        };
     }
 
     /// <summary>The operations that store notices; none for none.</summary>
@@ -65,7 +73,9 @@ internal sealed record RevocationNotice(string Id, long At, string? Subject = nu
             ? []
             :
             [
-                .. notices.Select(static notice => Put(KeyOf(notice.Id), notice.At, notice.Subject, notice.Expires)),
+                .. notices.Select(static notice =>
+                    Put(KeyOf(notice.Id), notice.At, notice.Subject, notice.Expires, notice.IsHeard)
+                ),
                 new Operation.Put(SystemTables.Revoked, MarkKey.ToArray(), "{}"u8.ToArray(), SystemTables.ContentType),
             ];
 
@@ -77,7 +87,13 @@ internal sealed record RevocationNotice(string Id, long At, string? Subject = nu
 
     private static byte[] KeyOf(string id) => [.. Prefix, .. Encoding.UTF8.GetBytes(id)];
 
-    private static Operation.Put Put(byte[] key, long at, string? subject, DateTimeOffset? expires) =>
+    private static Operation.Put Put(
+        byte[] key,
+        long at,
+        string? subject,
+        DateTimeOffset? expires,
+        bool isHeard = false
+    ) =>
         new(
             SystemTables.Revoked,
             key,
@@ -93,6 +109,11 @@ internal sealed record RevocationNotice(string Id, long At, string? Subject = nu
                 if (expires is { } end)
                 {
                     json.WriteString("expires", end.UtcDateTime);
+                }
+
+                if (isHeard)
+                {
+                    json.WriteBoolean("heard", true);
                 }
 
                 json.WriteEndObject();

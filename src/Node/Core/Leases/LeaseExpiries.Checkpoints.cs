@@ -17,8 +17,6 @@ internal sealed partial class LeaseExpiries
     private readonly HashSet<long> _unsaved = [];
     private readonly HashSet<long> _withdrawing = [];
 
-    public bool HasSaved => _leases.Count > _unsaved.Count;
-
     public bool IsWithdrawing(long id) => _withdrawing.Contains(id);
 
     public bool MayBeSaved(long id) => _leases.TryGetValue(id, out var lease) && lease.MayBeSaved;

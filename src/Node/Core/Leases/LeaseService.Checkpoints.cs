@@ -30,6 +30,10 @@ public sealed partial class LeaseService
     /// <inheritdoc cref="LeaseClock.Epoch"/>
     public long Epoch { get; init; }
 
+    /// <summary>How long after the last log entry a lease with this TTL can have been renewed.</summary>
+    internal static TimeSpan LongestSilence(TimeSpan ttl) =>
+        CheckpointInterval + (ttl > _distantExpiry ? LeaseExpiries.QuietTime : TimeSpan.Zero);
+
     /// <summary>A lease's saved deadline on the scale of <see cref="Now"/>; null for none.</summary>
     private TimeSpan? SavedDeadline(Tenure tenure, IRowReader view, long id) =>
         LeaseCheckpoint.DeadlineOf(view, id, Epoch) is { } ms
@@ -139,9 +143,10 @@ public sealed partial class LeaseService
         }
     }
 
-    // A failover may add the quiet time to a renewed lease anyway, so this pause does not raise that bound.
+    // A failover may add the quiet time to a renewed lease anyway, so this pause does not raise that bound. The clock
+    // is saved even if no deadline is, because only that tells a recovery until when leases can have been renewed.
     private bool IsClockDue(Tenure tenure) =>
-        tenure.Expiries.HasSaved
+        tenure.Expiries.Count > 0
         && !(tenure.Expiries.Next - Now > _distantExpiry && Now - tenure.CheckpointedAt < LeaseExpiries.QuietTime);
 
     private async Task<bool> TryCommitAsync(Tenure tenure, LeaseCheckpoint checkpoint)

@@ -61,7 +61,7 @@ internal static class ProtectedDrops
             ? new(
                 JsonPaths.Member("", dropped),
                 "was dropped, and ensure does not bring it back: remove it from the request, "
-                    + "or undo the drop with a PUT of the whole definition"
+                    + "or undo the drop with a PUT of the whole definition ('raftctl table create --or-change --yes')"
             )
             : null;
 

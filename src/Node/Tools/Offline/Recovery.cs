@@ -12,7 +12,6 @@ using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Shared;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -393,7 +392,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders) : IDispo
             await RevisionRaise.AppendAsync(storage.Rows, storage.Log, entry);
         }
 
-        await RestoredDeadlines.CountAsync(storage.Rows, storage.Log, identity.Epoch, now);
+        var stateVersion = chosen.Members?.StateVersion ?? 0;
+        await RestoredDeadlines.CountAsync(storage.Rows, storage.Log, identity.Epoch, stateVersion, now);
         return raisedTo;
     }
 

@@ -17,7 +17,10 @@ internal static class RestoredDeadlines
 {
     private const int LeasesPerEntry = 1024;
 
-    /// <summary>A lease that outlived its deadline by more than this was renewed, and not merely ended late.</summary>
+    /// <summary>
+    /// A row that outlived its deadline by more than this was renewed, and not merely deleted late. Other leases get the
+    /// benefit of the doubt, as after an election.
+    /// </summary>
     private const long MaxExpiryDelay = 10_000;
 
     /// <summary>Counts the time in rows that have no log yet.</summary>
@@ -39,11 +42,13 @@ internal static class RestoredDeadlines
     }
 
     /// <summary>Counts the time in rows that have applied their whole log.</summary>
-    public static async Task CountAsync(RowStore rows, IRaftLog log, int newEpoch, DateTimeOffset now)
+    /// <param name="stateVersion">That of the old cluster.</param>
+    public static async Task CountAsync(RowStore rows, IRaftLog log, int newEpoch, int stateVersion, DateTimeOffset now)
     {
         // Each interrupted recovery has added an epoch, and may have carried only some deadlines into it.
         int[] oldEpochs = [.. Enumerable.Range(1, newEpoch - 1)];
-        foreach (var transaction in Transactions(rows, oldEpochs, rows.Applied.Time / 1000, aliveAt: null, now))
+        var (savedAt, showsEnd) = (rows.Applied.Time / 1000, stateVersion >= EntryFormats.ClockOfRenewedLeases);
+        foreach (var transaction in Transactions(rows, oldEpochs, savedAt, aliveAt: null, now, showsEnd))
         {
             await RevisionRaise.AppendAsync(rows, log, [transaction]);
         }
@@ -56,12 +61,14 @@ internal static class RestoredDeadlines
     /// <param name="oldEpochs">The epochs whose deadlines count. The new one follows the last.</param>
     /// <param name="savedAt">The time at which the saved lease clock is taken to stand.</param>
     /// <param name="aliveAt">When a backup last showed their leases; null for a recovery.</param>
+    /// <param name="logShowsEnd">Whether the log had entries for as long as leases could be renewed.</param>
     private static IEnumerable<byte[]> Transactions(
         RowStore rows,
         int[] oldEpochs,
         long savedAt,
         long? aliveAt,
-        DateTimeOffset now
+        DateTimeOffset now,
+        bool logShowsEnd = false
     )
     {
         using var view = rows.Read();
@@ -120,12 +127,15 @@ internal static class RestoredDeadlines
                 : oldEpochs.Max(epoch => LeaseCheckpoint.DeadlineOf(view, id, epoch));
             if (aliveAt is not { } seenAt)
             {
-                // Frequent renewals write no entry, so they may have continued long after the log's last one.
-                return (deadline ?? (OnLeaseClock(until) + lease.TtlMs), false);
+                // Frequent renewals write no entry, so they may have continued after the log's last one.
+                var silence = (long)
+                    LeaseService.LongestSilence(TimeSpan.FromMilliseconds(lease.TtlMs)).TotalMilliseconds;
+                var renewedAt = logShowsEnd ? Math.Min(until, savedAt + silence) : until;
+                return (deadline ?? (OnLeaseClock(renewedAt) + lease.TtlMs), false);
             }
 
             var known = deadline ?? (OnLeaseClock(Math.Max(savedAt, lease.Created / 1000)) + lease.TtlMs);
-            var isRenewed = seenAt > savedAt && known + MaxExpiryDelay < OnLeaseClock(seenAt);
+            var isRenewed = seenAt > savedAt && known + (lease.Implicit ? MaxExpiryDelay : 0) < OnLeaseClock(seenAt);
             return (isRenewed ? OnLeaseClock(seenAt) + lease.TtlMs : known, isRenewed);
         }
 

@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.StateMachine;
@@ -182,7 +181,11 @@ public sealed class SiteRevocationTests
         await MeetAsync(eu, us);
         Assert.Equal(["eve"], DeniedAt(us));
 
-        await DefineIssuerAsync(us);
+        await DefineIssuerAsync(us, "bob");
+        Assert.Equal(["bob", "eve"], DeniedAt(us).Order(StringComparer.Ordinal));
+        var revision = us.RowsOf(SystemTables.Issuers)[0].Revision;
+        await MeetAsync(us, eu);
+        await us.WriteAsync("PUT", Issuer, DefinitionOf([]), $"If-Match: \"{revision}\"");
         await DefineIssuerAsync(eu, "eve", "mallory");
         await MeetAsync(eu, us);
         Assert.Equal(["mallory"], DeniedAt(us));
@@ -240,13 +243,16 @@ public sealed class SiteRevocationTests
         return RevocationNotice.LastRevision(rows) > 0;
     }
 
-    private static Task DefineIssuerAsync(TestNode site, params string[] denied)
+    private static Task DefineIssuerAsync(TestNode site, params string[] denied) =>
+        site.WriteAsync("PUT", Issuer, DefinitionOf(denied));
+
+    private static string DefinitionOf(string[] denied)
     {
         var issuer = TestKey.Json(
             $"{{'rules':[{{'role':'write'}}],'keys':{{'keys':[{_key.Jwk()}]}},'issuer':'shop','audience':'raft'}}"
         );
         issuer["deny"] = new JsonArray([.. denied.Select(static subject => (JsonNode?)subject)]);
-        return site.WriteAsync("PUT", Issuer, issuer.ToJsonString());
+        return issuer.ToJsonString();
     }
 
     private static string[] DeniedAt(TestNode site) => [.. IssuerRow.Of(site.RowsOf(SystemTables.Issuers)[0]).Denied];

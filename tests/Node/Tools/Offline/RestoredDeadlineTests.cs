@@ -1,5 +1,7 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Features.Backups;
 using RaftCluster.Node.Tools.Offline;
@@ -79,8 +81,8 @@ public sealed class RestoredDeadlineTests : IDisposable
         Assert.Equal(3, Math.Round((double)(deadline!.Value - LeaseClock.Of(rows).Ms) / Day));
     }
 
-    [Fact]
-    public async Task Recovery_ends_overdue_leases_and_counts_the_outage_only_once()
+    [Theory, InlineData(EntryFormats.Floor, 190), InlineData(EntryFormats.ClockOfRenewedLeases, 160)]
+    public async Task Recovery_ends_overdue_leases_and_counts_the_outage_only_once(int stateVersion, long renewedUntil)
     {
         await LostCluster.MakeAsync(Data, "n1", term: 1, entries: 0);
         await using (var old = await NodeStorage.OpenAsync(Data, LostCluster.Members))
@@ -93,6 +95,8 @@ public sealed class RestoredDeadlineTests : IDisposable
             Assert.True(await old.Log.SyncAsync(old.Log.Append(1, LogEntryKind.Command, entry)));
         }
 
+        var members = ClusterConfiguration.Initial(LostCluster.Members).WithStateVersion(stateVersion);
+        ConfigurationStore.Replace(LocalDisk.Instance, Data, new ConfigurationAt(0, 0, members));
         string[] words = ["--data", Data, "--i-accept-data-loss"];
         for (var epoch = 2; epoch <= 3; epoch++)
         {
@@ -103,8 +107,8 @@ public sealed class RestoredDeadlineTests : IDisposable
             Assert.Equal([1, 2], LeaseRecord.All(rows).Select(static lease => lease.Id));
             Assert.Equal(140 * Day, LeaseCheckpoint.DeadlineOf(rows, 1, epoch));
 
-            // Lease 2 has no saved deadline, so it may have been renewed until the first recovery.
-            Assert.Equal(190, LeaseCheckpoint.DeadlineOf(rows, 2, epoch) / Day);
+            // Lease 2 has no saved deadline, so it was being renewed. Only a newer log shows until when.
+            Assert.Equal(renewedUntil, LeaseCheckpoint.DeadlineOf(rows, 2, epoch) / Day);
             Assert.Equal(130, LeaseClock.Of(rows).Ms / Day);
         }
     }

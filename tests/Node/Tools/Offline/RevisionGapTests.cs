@@ -54,6 +54,22 @@ public sealed class RevisionGapTests : IDisposable
     }
 
     [Fact]
+    public async Task Time_between_the_last_restored_write_and_the_restore_is_compacted()
+    {
+        await using var node = await StartRestoredAsync();
+        using var rows = node.Store.Read();
+        var gap = rows.Gaps.Last;
+
+        Assert.Equal(gap.After, (await AtAsync(gap.Time)).Json.GetProperty("revision").GetInt64());
+        Assert.Equal(_second + 1, (await AtAsync(gap.End)).Json.GetProperty("revision").GetInt64());
+        var lost = await AtAsync(gap.Time + 1);
+        Assert.Equal((410, _second), (lost.Status, lost.Json.GetProperty("oldestRevision").GetInt64()));
+
+        Task<Answer> AtAsync(long time) =>
+            node.GetAsync($"/v1/tables?at={DateTime.UnixEpoch.AddTicks(time * TimeSpan.TicksPerMicrosecond):O}");
+    }
+
+    [Fact]
     public async Task Reader_at_the_restored_revision_continues_across_the_gaps()
     {
         await using var node = await StartRestoredAsync();
@@ -214,11 +230,16 @@ public sealed class RevisionGapTests : IDisposable
         old.Do(Entries.Put("a", "2"));
         using var once = await RestoreAsync(old, "first");
         _first = once.Applied.Revision;
-        once.Do(Entries.Put("a", "3"));
+        once.DoEncoded(PutOf("3"), later: _first - once.Applied.Time);
         using var twice = await RestoreAsync(once, "second");
         _second = twice.Applied.Revision;
-        twice.Do(Entries.Put("a", "4"));
+        twice.DoEncoded(PutOf("4"), later: _second - twice.Applied.Time);
         _ = twice.Checkpoint(Snapshot);
+
+        static byte[] PutOf(string value) =>
+            EntryCodec.EncodeTransaction(
+                Transaction.Of(new Operation.Put("kv", Entries.Bytes("a"), Entries.Bytes(value), null))
+            );
     }
 
     private async Task<RowStore> RestoreAsync(RowStore store, string name)

@@ -1,4 +1,8 @@
+using System.Collections.Frozen;
+using System.Text.Json;
+using System.Text.Json.Nodes;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Identity;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.SignIn;
@@ -74,8 +78,17 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
         // applied. EncodePut makes the issuer's revision the condition of the put. With 0 there is no condition.
         var requiredRevision = request.Options.IfMatch is null ? 0 : oldRevision;
 
+        using var rows = request.ReadRows();
+        var stored = request.Options.IfMatch is { Any: false } ? definition : WithHeardDenials(rows, old);
+        if (stored.Deny.Count > IssuerDefinition.MaxDenied)
+        {
+            var detail =
+                $"deny would have more than {IssuerDefinition.MaxDenied} subjects with those of other sites: to remove theirs, pass the issuer's revision in If-Match";
+            return Plan.Reject(new Problem(ProblemCode.Conflict, detail, "deny"));
+        }
+
         // After puts in the fetched keys, or the error of the fetch.
-        _issuer = new Issuer(name, definition, known?.Keys ?? KeySet.Empty, Error: null, requiredRevision)
+        _issuer = new Issuer(name, stored, known?.Keys ?? KeySet.Empty, Error: null, requiredRevision)
         {
             Withdrawn = known?.Withdrawn ?? [],
             IsDisabled = isDisabled,
@@ -86,11 +99,31 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
             return Plan.Reject(new Problem(ProblemCode.Conflict, detail, "issuer"));
         }
 
-        using var rows = request.ReadRows();
         var notices = RevocationNotices.OfChange(request.Node, rows, SystemTables.Issuers, name, _issuer.ToJson());
         return old is null && issuers.All.Length >= IssuerDirectory.MaxIssuers
             ? Plan.Reject(new(ProblemCode.Conflict, $"a cluster may have at most {IssuerDirectory.MaxIssuers} issuers"))
             : Plan.Propose(_issuer.EncodePut(notices));
+    }
+
+    /// <summary>Keeps the subjects that another site has denied, because this site's own file does not list them.</summary>
+    private IssuerDefinition WithHeardDenials(IRowReader rows, Issuer? old)
+    {
+        var own = new IssuerRow(name, definition.Iss, Audience: "", Denied: []);
+        var heard = (old?.Definition.Deny.Except(definition.Deny) ?? [])
+            .Where(subject => RevocationNotice.Find(rows, own.IdOfDenial(subject)) is { IsHeard: true })
+            .ToList();
+        if (heard.Count == 0)
+        {
+            return definition;
+        }
+
+        var json = JsonNode.Parse(definition.Json.GetRawText())!;
+        json["deny"] = new JsonArray([.. definition.Deny.Concat(heard).Select(static subject => (JsonNode?)subject)]);
+        return definition with
+        {
+            Json = JsonElement.Parse(json.ToJsonString()),
+            Deny = definition.Deny.Concat(heard).ToFrozenSet(StringComparer.Ordinal),
+        };
     }
 
     public override Result Conclude(RequestContext request, Outcome outcome) =>

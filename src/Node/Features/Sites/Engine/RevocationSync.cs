@@ -193,7 +193,10 @@ internal sealed partial class RevocationSync(LocalSite local, ILogger log)
 
         if (news.Count > 0)
         {
-            _ = await local.ProposeAsync(Transaction.Of([.. RevocationNotice.Store(news)]), stop);
+            _ = await local.ProposeAsync(
+                Transaction.Of([.. RevocationNotice.Store(news.ConvertAll(static one => one with { IsHeard = true }))]),
+                stop
+            );
         }
 
         return fullIssuer;
