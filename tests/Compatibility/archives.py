@@ -3,7 +3,7 @@ import contextlib
 import json
 import shutil
 
-from cluster import PORTS_WITH_LEARNERS, RELEASES, Cluster, Failed, Transport, addresses, ask, get, run, wait
+from cluster import PORTS_WITH_LEARNERS, RELEASES, Cluster, Failed, Transport, addresses, ask, get, run, wait, without_removed
 from features import VOTERS, WEBHOOKS, Features, receiving
 from record import restore_arguments, write_site_tokens
 from stored import differences, unpack
@@ -63,7 +63,7 @@ class Archives(Features):
         return [self.folder / word if (self.folder / word).exists() else word for word in words]
 
     def options(self, name):
-        stored = self.absolute(self.sample["options"][name])
+        stored = self.absolute(without_removed(self.sample["options"][name]))
         return ["--site-tokens", self.folder / f"{name[0]}-tokens", *WEBHOOKS, *stored]
 
     def compare_sites(self, cluster):

@@ -6,6 +6,7 @@ import http.client
 import itertools
 import json
 import os
+import re
 import shutil
 import socket
 import ssl
@@ -125,6 +126,12 @@ def addresses(ports):
 def members(size):
     return ",".join(f"n{number}={Transport.url(http)}/127.0.0.1:{peer}"
                     for number, (http, peer) in enumerate(PORTS[:size], 1))
+
+
+def without_removed(options):
+    """Leaves out the recorded options whose behaviour is now the only one."""
+    words = " ".join(options)
+    return re.sub(r"--(protect-columns|unique-ids|strict-\w+|max-write-work \d+|first-start majority)", "", words).split()
 
 
 class Cluster:

@@ -13,7 +13,7 @@ import packages
 from cluster import (ADMIN_TOKEN, PORTS_WITH_LEARNERS, PORTS_WITH_TLS, RELEASES, WEBHOOK_PORT, Cluster, Failed,
                      Transport, addresses, ask, get, run, shifted_clock, wait)
 from editor import Editor
-from record import Record, restore_arguments, write_site_tokens
+from record import Record, as_asked_today, restore_arguments, write_site_tokens
 from stored import differences, unpack
 
 RELEASE = RELEASES["0.3.0"]
@@ -153,7 +153,8 @@ def check_backups(programs, folder):
         return
     # The release dropped the history in this restore.
     stages = record.sample["stages"]
-    stages["full"] = [question for question in stages["full"] if question["answer"].get("status") != 410]
+    stages["full"] = [question for question in stages["full"]
+                      if as_asked_today(question)["answer"].get("status") != 410]
     for stage, arguments in record.sample["backups"].items():
         # Each stage begins with the device's file and the local settings as the release left them.
         for name in ("device", "settings"):

@@ -42,6 +42,10 @@ def without_swept_tokens(expected, actual):
 def as_asked_today(question):
     """The stored state version has risen to the floor, which Cluster.compare_state_versions checks."""
     answer = without(question.get("answer", question.get("must", {})), "stateVersion")
+    if question["path"] == "/v1/tables/notes/ensure":
+        # Ensure no longer undoes a drop. A whole definition must still show the values.
+        columns = [{"name": name, "type": "string", "nullable": True} for name in ("kept", "omitted", "dropped", "undone")]
+        question = question | {"method": "PUT", "path": "/v1/tables/notes", "body": {"columns": columns}}
     if question["path"] == "/v1/members" and "body" in answer:
         answer["body"] = without(answer["body"], "stateVersion")
     is_of_a_site = re.match(r"/v1/sites/\w+/changes", question["path"])

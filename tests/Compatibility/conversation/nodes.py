@@ -2,7 +2,7 @@
 
 from typing import Any, Optional
 
-from cluster import NODE_OPTIONS, Cluster, ask, get, wait
+from cluster import NODE_OPTIONS, Cluster, ask, get, wait, without_removed
 
 from .steps import NODES
 
@@ -13,8 +13,7 @@ SETTINGS = ["role", "promote", "replica", "url", "peer", "priority", "zone", "we
 def start(cluster: Cluster, name: str, options: list[str]) -> None:
     if name not in cluster.processes:
         cluster.all_ports.append(NODES[name])
-    # The recording has this option of 0.8.0, whose behaviour is now the only one.
-    options = [word for word in options if word != "--protect-columns"]
+    options = without_removed(options)
     settings = list(NODE_OPTIONS)
     for option in (word for word in options if word.startswith("--") and word in NODE_OPTIONS):
         del settings[settings.index(option) : settings.index(option) + 2]

@@ -77,7 +77,11 @@ class Player:
             return {"body": answers.stable(list(self.drain(step["drain"])))}
         if "until" in step:
             wait(step["until"], lambda: self.has_reached(step))
-        return answers.of_response(step, *self.send(step))
+        status, headers, text = self.send(step)
+        if step.get("narrows") and status == 409 and "would drop or narrow" in text:
+            tag = self.send(request(f"GET {step['path'].partition('?')[0]}"))[1]["ETag"]
+            status, headers, text = self.send(step | {"headers": step["headers"] | {"If-Match": tag}})
+        return answers.of_response(step, status, headers, text)
 
     def has_reached(self, step: Step) -> bool:
         status, _, text = self.send(step)

@@ -12,7 +12,7 @@ from stored import differences
 
 from . import columns, commands, imports, members, patches, protections, stories, variations, walks
 from .player import playing
-from .steps import title
+from .steps import Step, title
 
 SEED = 1
 RECORDING = RELEASES[NEWEST] / "conversation.jsonl.xz"
@@ -40,10 +40,18 @@ def load() -> Recording:
     return [json.loads(line) for line in lzma.decompress(RECORDING.read_bytes()).splitlines()]
 
 
+def upgraded(step: Step, recorded: dict[str, Any]) -> Step:
+    """Takes the upgrade step for dropping or narrowing columns, so that the later answers can be compared."""
+    if "--or-change" in step.get("command", []) and recorded.get("exit") == 0:
+        return step | {"command": [*step["command"], "--yes"]}
+    was_refused = recorded.get("status") == 409 and recorded["body"].get("field") == "columns"
+    return step | {"narrows": not was_refused}
+
+
 def replay(recording: Recording, programs: Programs, folder: Path) -> Iterator[str]:
     """Yields each difference, as SCENE | STEP | DIFFERENCE."""
     with playing(programs, folder) as player:
-        scenes = [(scene["name"], scene["steps"]) for scene in recording]
+        scenes = [(scene["name"], list(map(upgraded, scene["steps"], scene["answers"]))) for scene in recording]
         for scene, answers in zip(recording, player.play_all(scenes)):
             played = zip(scene["steps"], scene["answers"], answers)
             for number, (step, expected, actual) in enumerate(played, 1):

@@ -289,7 +289,7 @@ internal sealed partial class TableCreateCommand
         return await TableReport.PrintAsync(context, table, changed, rejectionReason: "its definition has changed");
     }
 
-    /// <summary>Keeps an old script from undoing a drop. Only the node knows of drops, and its ensure rejects them.</summary>
+    /// <summary>Keeps an old script from undoing a drop. Only the node knows of drops, and ensure rejects them.</summary>
     private async Task RejectRevivalAsync(
         CommandContext context,
         RaftClusterClient client,

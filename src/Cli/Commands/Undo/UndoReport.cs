@@ -131,7 +131,8 @@ internal sealed class UndoReport(UndoRequest request, UndoSource before, UndoSou
         (
             Existing.Contains(column.Name)
                 ? ""
-                : $"run \"raftctl table add-column {request.Plan.Table} '{column.Name}:{ColumnText.TypeNameOf(column)}?'\", and then "
+                : $"run \"raftctl table add-column {request.Plan.Table} "
+                    + $"'{column.Name}:{ColumnText.TypeNameOf(column)}?'\", and then "
         ) + $"undo with \"--column '{column.Name}' --overwrite\", from just before the drop and without an end point";
 
     private void AddAdvice()

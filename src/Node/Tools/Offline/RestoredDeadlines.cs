@@ -18,8 +18,8 @@ internal static class RestoredDeadlines
     private const int LeasesPerEntry = 1024;
 
     /// <summary>
-    /// A row that outlived its deadline by more than this was renewed, and not merely deleted late. Other leases get the
-    /// benefit of the doubt, as after an election.
+    /// A row that outlived its deadline by more than this was renewed, and not merely deleted late. Other leases get
+    /// the benefit of the doubt, as after an election.
     /// </summary>
     private const long MaxExpiryDelay = 10_000;
 

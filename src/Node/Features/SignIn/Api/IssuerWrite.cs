@@ -83,7 +83,8 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
         if (stored.Deny.Count > IssuerDefinition.MaxDenied)
         {
             var detail =
-                $"deny would have more than {IssuerDefinition.MaxDenied} subjects with those of other sites: to remove theirs, pass the issuer's revision in If-Match";
+                $"deny would have more than {IssuerDefinition.MaxDenied} subjects with those of other sites: "
+                + "to remove theirs, pass the issuer's revision in If-Match";
             return Plan.Reject(new Problem(ProblemCode.Conflict, detail, "deny"));
         }
 
@@ -105,7 +106,7 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
             : Plan.Propose(_issuer.EncodePut(notices));
     }
 
-    /// <summary>Keeps the subjects that another site has denied, because this site's own file does not list them.</summary>
+    /// <summary>Keeps the subjects that another site has denied, which this site's own file does not list.</summary>
     private IssuerDefinition WithHeardDenials(IRowReader rows, Issuer? old)
     {
         var own = new IssuerRow(name, definition.Iss, Audience: "", Denied: []);
