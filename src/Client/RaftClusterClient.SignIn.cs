@@ -25,17 +25,12 @@ public partial class RaftClusterClient
     }
 
     /// <summary>
-    /// Drops the token that <see cref="RaftClusterOptions.RenewToken"/> has returned, so that the next request asks for
-    /// another. Call it when the user signs out. Watches that are open continue until you cancel them. A call that
-    /// began with one user's JWT fails instead of continuing as another user.
+    /// Signs the user out. It drops the token that <see cref="RaftClusterOptions.RenewToken"/> has returned, and ends
+    /// the user's work: feeds and workers throw <c>unauthenticated</c>, locks and leases signal <c>Lost</c>, and
+    /// replicas pause. A running call continues only with a token of the same user. Don't call it when a service
+    /// rotates its token. It has no effect on a view, or if the token is fixed.
     /// </summary>
-    public void ForgetToken()
-    {
-        if (!_dispatcher.IsView)
-        {
-            _transport.ForgetToken();
-        }
-    }
+    public void ForgetToken() => _dispatcher.Tokens?.Forget();
 
     /// <summary>Returns the name and the rights that the client's token or JWT has.</summary>
     /// <param name="cancellation">Cancels the call.</param>

@@ -34,14 +34,14 @@ public partial class RaftClusterClient : IDisposable
         _transport = parent?._transport ?? new Transport(options);
         _dispatcher = new Dispatcher(options, parent?._dispatcher.Connection ?? new(options, _transport), _session);
         _requests = parent?._requests.For(session) ?? new Requests(options, _session);
-        _kv = new RowCalls("kv", "/v1/kv", _dispatcher, _requests);
+        _kv = RowCalls.OfKv(_dispatcher, _requests);
         Tables = new TableCatalog(_dispatcher, _requests);
         Tokens = new TokenCatalog(_dispatcher, _requests);
         Sites = new SiteCatalog(_dispatcher, _requests);
         Conflicts = new ConflictClient(_dispatcher, _requests);
         Leases = new LeaseClient(_dispatcher, _requests);
-        Locks = new LockClient(_dispatcher, _requests, Leases);
-        Elections = new ElectionClient(Locks, _kv, new ChangeWaiter(_dispatcher, _requests));
+        Locks = new LockClient(_dispatcher, _requests);
+        Elections = new ElectionClient(_dispatcher, _requests);
     }
 
     /// <summary>Creates a client for the given nodes, with default options.</summary>
@@ -265,7 +265,7 @@ public partial class RaftClusterClient : IDisposable
     ) => _kv.DeleteAsync(key, options, cancellation);
 
     /// <summary>Deletes all rows with a key prefix, in one transaction.</summary>
-    /// <param name="prefix">The key prefix; empty for all rows, unless the client has <c>RejectEmptyPrefix</c>.</param>
+    /// <param name="prefix">The key prefix. An empty one throws: use <see cref="DeleteAllAsync"/> for that.</param>
     /// <param name="options">The durability. The node rejects a precondition.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeletePrefixAsync(

@@ -120,12 +120,6 @@ public sealed record RaftClusterOptions
     /// </summary>
     public bool ThrowOnRefusal { get; init; }
 
-    /// <summary>
-    /// Whether <c>DeletePrefixAsync</c> throws <see cref="ArgumentException"/> for an empty prefix, instead of deleting
-    /// every row. <c>DeleteAllAsync</c> does that on purpose.
-    /// </summary>
-    public bool RejectEmptyPrefix { get; init; }
-
     /// <summary>Creates the logger for the category <c>RaftCluster.Client</c>; null disables logging.</summary>
     public ILoggerFactory? LoggerFactory { get; init; }
 

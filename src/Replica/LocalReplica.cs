@@ -10,9 +10,14 @@ namespace RaftCluster.Replica;
 /// An offline-capable replica of some of a cluster's rows, stored in a SQLite file with an outbox of local writes.
 /// However long the device is offline, each write is either applied exactly once, or rejected and kept. Thread-safe.
 /// </summary>
+/// <remarks>
+/// The file belongs to the user of the first JWT that the replica sees. While that user is signed out, the replica
+/// pauses, and local writes throw <see cref="RaftClusterException"/> with the code <c>unauthenticated</c>.
+/// </remarks>
 public sealed class LocalReplica : IAsyncDisposable
 {
     private readonly DeviceStore _store;
+    private readonly ReplicaUser _user;
     private readonly Synchronizer _sync;
 
     // Whether new writes also replace values that this device has not seen, instead of being rejected.
@@ -23,7 +28,8 @@ public sealed class LocalReplica : IAsyncDisposable
         _store = store;
         _wins = options.Wins;
         _store.Changed = RaiseChanged;
-        _sync = new Synchronizer(store, client, options.AutoSync);
+        _user = new ReplicaUser(client, store);
+        _sync = new Synchronizer(store, _user, client.Options.Time, options.AutoSync);
     }
 
     /// <summary>
@@ -33,7 +39,7 @@ public sealed class LocalReplica : IAsyncDisposable
     public event EventHandler<ReplicaChangedEventArgs>? Changed;
 
     /// <summary>The number of pending writes, the time of the last complete sync, and the current error.</summary>
-    public ReplicaStatus Status => new(_store.Outbox.Pending, _store.Device.LastSync, _sync.Error);
+    public ReplicaStatus Status => new(_store.Outbox.Pending, _store.Device.LastSync, _user.Absence ?? _sync.Error);
 
     /// <summary>Opens or creates a device's file. This needs no network.</summary>
     /// <param name="path">The file. One replica has it open at a time.</param>
@@ -91,6 +97,7 @@ public sealed class LocalReplica : IAsyncDisposable
 
         if (all.Count > 0)
         {
+            await _user.CheckWriterAsync(cancellation).ConfigureAwait(false);
             await _store
                 .WriteAsync(() => Add(all), committed: () => all.ForEach(RecordWritten), cancellation)
                 .ConfigureAwait(false);
@@ -133,12 +140,16 @@ public sealed class LocalReplica : IAsyncDisposable
     /// </summary>
     internal async Task RetryAsync(long write, bool wins, CancellationToken cancellation)
     {
+        await _user.CheckWriterAsync(cancellation).ConfigureAwait(false);
         await _store.WriteAsync(() => _store.Outbox.Retry(write, wins), cancellation).ConfigureAwait(false);
         _sync.WakeUploads();
     }
 
-    internal Task DiscardAsync(long write, CancellationToken cancellation) =>
-        _store.WriteAsync(() => _store.Outbox.Discard(write), cancellation);
+    internal async Task DiscardAsync(long write, CancellationToken cancellation)
+    {
+        await _user.CheckWriterAsync(cancellation).ConfigureAwait(false);
+        await _store.WriteAsync(() => _store.Outbox.Discard(write), cancellation).ConfigureAwait(false);
+    }
 
     /// <summary>Stores the changes in the outbox as one write.</summary>
     /// <returns>Whether any change remained to be stored after rebasing.</returns>

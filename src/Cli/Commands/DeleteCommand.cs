@@ -59,13 +59,17 @@ internal static class DeleteCommand
                     var rows = table is null ? null : client.Table(parsed.GetRequiredValue(table));
                     var one = parsed.GetValue(key);
                     var many = one is null ? parsed.GetValue(prefix) ?? "" : null;
-                    var result = await (
-                        one is not null
-                            ? rows?.DeleteAsync(one, options, cancellation)
-                                ?? client.DeleteAsync(one, options, cancellation)
-                            : rows?.DeletePrefixAsync(many!, options, cancellation)
-                                ?? client.DeletePrefixAsync(many!, options, cancellation)
-                    );
+                    var deleting = many switch
+                    {
+                        null => rows?.DeleteAsync(one!, options, cancellation)
+                            ?? client.DeleteAsync(one!, options, cancellation),
+                        // The validator allows an empty prefix only with --all.
+                        "" => rows?.DeleteAllAsync(options, cancellation)
+                            ?? client.DeleteAllAsync(options, cancellation),
+                        _ => rows?.DeletePrefixAsync(many, options, cancellation)
+                            ?? client.DeletePrefixAsync(many, options, cancellation),
+                    };
+                    var result = await deleting;
                     return await WriteReport.DeleteAsync(context, one, many, options, result);
                 }
             )

@@ -11,7 +11,7 @@ internal sealed class CallScope : IDisposable
 
     private Binding? _binding;
 
-    // Work that the method has started, such as the renewal of a lease, keeps its context afterwards.
+    // A task that the method has started keeps its context afterwards.
     private volatile bool _hasEnded;
 
     /// <summary>Call it only in an async method, which restores its caller's context. Null within a scope.</summary>
@@ -32,21 +32,21 @@ internal sealed class CallScope : IDisposable
         }
     }
 
-    /// <summary>The owner of a call that begins now; null if the client's user can't change.</summary>
-    internal static CallOwner? OwnerFor(Transport transport)
+    /// <summary>The owner of a call that begins now.</summary>
+    internal static CallOwner OwnerFor(TokenSource tokens)
     {
-        var owner = transport.NewOwner();
-        if (owner is null || _current.Value is not { _hasEnded: false } scope)
+        var owner = new CallOwner(tokens);
+        if (_current.Value is not { _hasEnded: false } scope)
         {
             return owner;
         }
 
         // A token callback may use another client.
-        var first = Interlocked.CompareExchange(ref scope._binding, new(transport, owner), null);
-        return first?.Transport == transport ? first.Owner : owner;
+        var first = Interlocked.CompareExchange(ref scope._binding, new(tokens, owner), null);
+        return first is not null && first.Tokens == tokens ? first.Owner : owner;
     }
 
     public void Dispose() => _hasEnded = true;
 
-    private sealed record Binding(Transport Transport, CallOwner? Owner);
+    private sealed record Binding(TokenSource Tokens, CallOwner Owner);
 }

@@ -1,28 +1,21 @@
 namespace RaftCluster.Client;
 
-/// <summary>
-/// The time until <see cref="RaftClusterClient.ForgetToken"/> drops a JWT of
-/// <see cref="RaftClusterOptions.RenewToken"/>.
-/// </summary>
+/// <summary>The time until the next call of <see cref="RaftClusterClient.ForgetToken"/>.</summary>
+#pragma warning disable CA1001 // The source has no timer, and work that ends late still reads its token.
 internal sealed class SignInPeriod
+#pragma warning restore CA1001
 {
-    private volatile string? _signedOutToken;
-    private WriteBatcher? _batcher;
+    private readonly CancellationTokenSource _ended = new();
+    private volatile bool _hasEnded;
 
-    /// <summary>The JWT that was dropped; null until the period ends.</summary>
-    internal string? SignedOutToken => _signedOutToken;
+    internal bool HasEnded => _hasEnded;
 
-    internal void End(string token) => _signedOutToken = token;
+    /// <summary>Cancelled by <see cref="StopWork"/>.</summary>
+    internal CancellationToken Ended => _ended.Token;
 
-    /// <summary>A batch has one token, so it must not mix the writes of two periods.</summary>
-    internal WriteBatcher GetBatcher(RaftClusterOptions options, AttemptSender sender) =>
-        LazyInitializer.EnsureInitialized(
-            ref _batcher,
-            () =>
-                new WriteBatcher(
-                    options,
-                    (batch, endpoint, limit, end) =>
-                        sender.SendAsync(batch with { Owner = new(this) }, endpoint, limit, end)
-                )
-        );
+    /// <summary>From now on, work that began in this period gets no other user's token.</summary>
+    internal void End() => _hasEnded = true;
+
+    /// <summary>Interrupts that work. The application's code may resume inside this call, and begin new work.</summary>
+    internal void StopWork() => _ended.Cancel();
 }

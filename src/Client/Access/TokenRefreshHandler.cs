@@ -26,14 +26,19 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
         CancellationToken cancellationToken
     )
     {
+        // A request that is sent only once, as for a backup, has no owner yet.
+        var owner = request.Options.TryGetValue(CallOwner.Key, out var known) ? known : new CallOwner(tokens);
+
         // The first argument is the token that a node has rejected, which makes the source fetch a new one.
         var token = await tokens.GetAsync(null, cancellationToken);
+        if (!owner.Allows(token))
+        {
+            return CallOwner.Rejection();
+        }
+
         var response = await SendWithAsync(request, token, cancellationToken);
         var mayHaveNewClaims = response.StatusCode is HttpStatusCode.Forbidden && tokens.Renewal is not null;
-        if (
-            (response.StatusCode is not HttpStatusCode.Unauthorized && !mayHaveNewClaims)
-            || IsOfOtherUser(request, token)
-        )
+        if (response.StatusCode is not HttpStatusCode.Unauthorized && !mayHaveNewClaims)
         {
             return response;
         }
@@ -58,11 +63,10 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
         }
 
         response.Dispose();
-        return await SendWithAsync(request, reloaded, cancellationToken);
+        return owner.Allows(reloaded)
+            ? await SendWithAsync(request, reloaded, cancellationToken)
+            : CallOwner.Rejection();
     }
-
-    private static bool IsOfOtherUser(HttpRequestMessage request, string? token) =>
-        request.Options.TryGetValue(CallOwner.Key, out var call) && !call.Owner.Allows(token, call.IsWrite);
 
     private Task<HttpResponseMessage> SendWithAsync(
         HttpRequestMessage request,
@@ -70,11 +74,6 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
         CancellationToken cancellation
     )
     {
-        if (IsOfOtherUser(request, token))
-        {
-            return Task.FromResult(CallOwner.Rejection());
-        }
-
         _ = request.Headers.Remove("Authorization");
         // OrNone returns null for a blank token, and throws for characters that a header can't carry.
         if (HeaderText.OrNone(token, "The token") is { } validToken)

@@ -29,9 +29,6 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
     private readonly Lock _gate = new();
     private volatile Cached? _cached;
     private Renewal? _last;
-    private volatile SignInPeriod _signIn = new();
-
-    internal SignInPeriod SignIn => _signIn;
 
     /// <summary>Returns the current token.</summary>
     /// <param name="rejected">A token that a node has just rejected.</param>
@@ -89,15 +86,7 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
     {
         lock (_gate)
         {
-            var dropped = _cached?.Token;
             (_cached, _last) = (null, null);
-
-            // If no user was signed in, the pending calls belong to the user who signs in next.
-            if (dropped is not null && CallOwner.UserOf(dropped) is not null)
-            {
-                _signIn.End(dropped);
-                _signIn = new();
-            }
         }
     }
 

@@ -1,17 +1,23 @@
 namespace RaftCluster.Client;
 
 /// <summary>The source of a token that may change.</summary>
-/// <param name="GetAsync">Returns the current token. It takes the token that a node has just rejected, or null.</param>
-/// <param name="Peek">
-/// Returns the current token without waiting, and starts a renewal that is due. Null if the source can't do that.
-/// </param>
-internal sealed record TokenSource(
-    Func<string?, CancellationToken, ValueTask<string?>> GetAsync,
-    Func<string?>? Peek = null
-)
+/// <param name="get">Implements <see cref="GetAsync"/>.</param>
+/// <param name="peek">The value of <see cref="Peek"/>.</param>
+internal sealed class TokenSource(Func<string?, CancellationToken, ValueTask<string?>> get, Func<string?>? peek = null)
 {
+    private readonly Lock _gate = new();
+    private volatile SignInPeriod _signIn = new();
+
+    /// <summary>
+    /// Returns the current token without waiting, and starts a renewal that is due. Null for
+    /// <see cref="RaftClusterOptions.TokenProvider"/>, which may give each caller another token.
+    /// </summary>
+    internal Func<string?>? Peek => peek;
+
     /// <summary>The cache in front of <see cref="RaftClusterOptions.RenewToken"/>; null for other sources.</summary>
-    internal TokenRenewal? Renewal { get; init; }
+    internal TokenRenewal? Renewal { get; private init; }
+
+    internal SignInPeriod SignIn => _signIn;
 
     /// <summary>Returns the source that the options name; null if the token is fixed.</summary>
     /// <exception cref="IOException">The token's file can't be read, or holds none.</exception>
@@ -25,7 +31,7 @@ internal sealed record TokenSource(
 
         if (options.TokenProvider is { } provider)
         {
-            return new(GetAsync: (_, cancellation) => provider(cancellation));
+            return new(get: (_, cancellation) => provider(cancellation));
         }
 
         if (options.TokenFile is not { } path)
@@ -37,9 +43,52 @@ internal sealed record TokenSource(
         // Read the file now, so that a wrong path fails when the client is created, not at its first call.
         _ = file.Newest(forceReload: true);
         return new(
-            GetAsync: (rejected, _) => ValueTask.FromResult<string?>(file.Newest(forceReload: rejected is not null)),
-            Peek: () => file.Newest(forceReload: false)
+            get: (rejected, _) => ValueTask.FromResult<string?>(file.Newest(forceReload: rejected is not null)),
+            peek: () => file.Newest(forceReload: false)
         );
+    }
+
+    /// <summary>Returns the current token.</summary>
+    /// <param name="rejected">The token that a node has just rejected, or null.</param>
+    /// <param name="cancellation">Ends the wait.</param>
+    internal ValueTask<string?> GetAsync(string? rejected, CancellationToken cancellation) =>
+        get(rejected, cancellation);
+
+    /// <summary>
+    /// Whether the current token shows that an owner's user has gone. A callback that fails shows nothing, because the
+    /// identity provider may only be down.
+    /// </summary>
+    internal async ValueTask<bool> HasOtherUserAsync(CallOwner owner, CancellationToken cancellation)
+    {
+        if (peek is not null)
+        {
+            return peek() is { } cached && !owner.Allows(cached);
+        }
+
+        try
+        {
+            return !owner.Allows(await get(null, cancellation));
+        }
+        catch (Exception) when (!cancellation.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Signs the user out.</summary>
+    internal void Forget()
+    {
+        SignInPeriod ended;
+        lock (_gate)
+        {
+            // In this order, old work never gets the next user's token, and new work never the previous user's.
+            ended = _signIn;
+            ended.End();
+            Renewal?.Forget();
+            _signIn = new();
+        }
+
+        ended.StopWork();
     }
 }
 

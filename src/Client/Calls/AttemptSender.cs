@@ -203,7 +203,7 @@ internal sealed partial class AttemptSender(
         request.Content = body;
         if (call.Owner is { } owner)
         {
-            request.Options.Set(CallOwner.Key, (owner, call.IsWrite));
+            request.Options.Set(CallOwner.Key, owner);
         }
 
         foreach (var (name, value) in call.Headers)

@@ -12,7 +12,11 @@ namespace RaftCluster.Client;
 /// Besides the loop, it keeps what responses tell the client for later calls: the session token and the leader.
 /// <see cref="EndpointSelector"/> chooses the node of each attempt, and <see cref="AttemptSender"/> sends it.
 /// </remarks>
-internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection connection, SessionTracker session)
+internal sealed partial class Dispatcher(
+    RaftClusterOptions options,
+    ClusterConnection connection,
+    SessionTracker session
+)
 {
     // A call with several nodes to try gives each attempt at least this long, if it has that much left.
     private static readonly TimeSpan _minAttemptTime = TimeSpan.FromSeconds(1);
@@ -61,13 +65,14 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
 
     internal NodeMonitor Monitor => connection.Monitor;
 
-    internal CallOwner? GetOwner() => IsView ? null : CallScope.OwnerFor(connection.Transport);
-
     /// <summary>
     /// Sends a call, with retries. Returns a 2xx, 304 or 404 response, or the 412 of a failed precondition, and throws
     /// for anything else.
     /// </summary>
-    internal async Task<Attempt.Responded> SendAsync(Call call, CancellationToken cancellation)
+    internal Task<Attempt.Responded> SendAsync(Call call, CancellationToken cancellation) =>
+        WorkOwner is null ? SendTracedAsync(call, cancellation) : SendUntilSignOutAsync(call, cancellation);
+
+    private async Task<Attempt.Responded> SendTracedAsync(Call call, CancellationToken cancellation)
     {
         call = call.Owner is null && GetOwner() is { } owner ? call with { Owner = owner } : call;
         using var trace = CallTrace.Start(call, _telemetry);
@@ -99,7 +104,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
         // An earlier response has named a leader whose address is unknown. One call looks it up for all.
         if (call.PrefersLeader && _selector.TakeUnresolvedLeader(IsView))
         {
-            await FindLeaderAsync(timeout, cancellation);
+            await FindLeaderAsync(call.Owner, timeout, cancellation);
         }
 
         for (var attempts = 1; ; attempts++)
@@ -117,7 +122,7 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
 
             // 1. Send one attempt, in a batch if possible.
             var limit = IdleLimit(call, endpoint, timeout, remaining);
-            var attempt = isBatched ? await GetBatcher(call).TryAsync(call, endpoint, limit, cancellation) : null;
+            var attempt = isBatched ? await GetBatcher().TryAsync(call, endpoint, limit, cancellation) : null;
             if (attempt is null)
             {
                 // The batcher returns null if the node takes no batches, or has rejected this one. The write is then
@@ -322,15 +327,11 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
     /// Fetches the members' addresses, because responses name the leader only by id. Runs once, and again when an
     /// unknown member leads.
     /// </summary>
-    private async Task FindLeaderAsync(TimeSpan timeout, CancellationToken cancellation)
+    private async Task FindLeaderAsync(CallOwner? owner, TimeSpan timeout, CancellationToken cancellation)
     {
         var limit = timeout / 2 < _minAttemptTime ? timeout / 2 : _minAttemptTime;
-        var attempt = await _sender.SendAsync(
-            ClusterCall.View,
-            _selector.Choose(prefersLeader: false),
-            limit,
-            cancellation
-        );
+        var call = ClusterCall.View with { Owner = owner };
+        var attempt = await _sender.SendAsync(call, _selector.Choose(prefersLeader: false), limit, cancellation);
         // If this fails, the call goes to any node, which forwards it at the cost of one hop.
         if (
             attempt is Attempt.Responded { Status: HttpStatusCode.OK } response
@@ -346,9 +347,8 @@ internal sealed class Dispatcher(RaftClusterOptions options, ClusterConnection c
         }
     }
 
-    private WriteBatcher GetBatcher(Call call) =>
-        call.Owner?.Period?.GetBatcher(options, _sender)
-        ?? LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options, _sender.SendAsync));
+    private WriteBatcher GetBatcher() =>
+        LazyInitializer.EnsureInitialized(ref _batcher, () => new WriteBatcher(options, Tokens, _sender.SendAsync));
 
     /// <summary>How long an attempt may go without moving bytes, at a node that is not silent.</summary>
     private TimeSpan IdleLimit(Call call, Uri endpoint, TimeSpan timeout, TimeSpan remaining)

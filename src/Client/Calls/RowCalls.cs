@@ -18,6 +18,8 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     // Whether this is kv, whose keys may be any bytes, and longer than those of other tables.
     private readonly bool _isOpaque = path == "/v1/kv";
 
+    internal static RowCalls OfKv(Dispatcher sender, Requests builder) => new("kv", "/v1/kv", sender, builder);
+
     internal async Task<GetResult> GetAsync(string key, ReadOptions? options, CancellationToken cancellation)
     {
         options ??= ReadOptions.Default;
@@ -159,17 +161,9 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     internal Task<DeleteResult> DeletePrefixAsync(string prefix, WriteOptions? options, CancellationToken cancellation)
     {
         ArgumentNullException.ThrowIfNull(prefix);
-        if (prefix.Length > 0)
-        {
-            return DeleteTargetAsync($"{path}?prefix={KeyText.Escape(prefix)}", key: null, options, cancellation);
-        }
-
-        return dispatcher.Options.RejectEmptyPrefix
-            ? throw new ArgumentException(
-                "The prefix must not be empty. To delete every row, use DeleteAllAsync.",
-                nameof(prefix)
-            )
-            : DeleteAllAsync(options, cancellation);
+        return prefix.Length == 0
+            ? throw new ArgumentException(Prefixes.EmptyInDelete, nameof(prefix))
+            : DeleteTargetAsync($"{path}?prefix={KeyText.Escape(prefix)}", key: null, options, cancellation);
     }
 
     internal Task<DeleteResult> DeleteAllAsync(WriteOptions? options, CancellationToken cancellation) =>

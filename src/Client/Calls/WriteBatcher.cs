@@ -24,12 +24,14 @@ internal sealed record BatchedWrite(string Operation, string Key, ReadOnlyMemory
 /// last batch is slow. The first write to an idle node is therefore sent at once, in a batch of one.
 /// </remarks>
 /// <param name="options">The client's options.</param>
+/// <param name="tokens">The source of the client's token; null if that is fixed.</param>
 /// <param name="send">
 /// Sends one request to a node, within a time limit. Its result is the response, or <c>NotSent</c>, or <c>Lost</c> if
 /// the request may have been applied.
 /// </param>
 internal sealed class WriteBatcher(
     RaftClusterOptions options,
+    TokenSource? tokens,
     Func<Call, Uri, TimeSpan, CancellationToken, Task<Attempt>> send
 )
 {
@@ -69,10 +71,8 @@ internal sealed class WriteBatcher(
 
     private readonly TimeProvider _time = options.Time;
 
-    // Only this source may give each caller another token.
-    private readonly Func<CancellationToken, ValueTask<string?>>? _provider = options.RenewToken is null
-        ? options.TokenProvider
-        : null;
+    /// <summary>Whether the token may depend on the caller, whose context a batch does not have.</summary>
+    private bool HasProvider => tokens is { Peek: null };
 
     /// <summary>Tries a write at a node, together with others.</summary>
     /// <param name="call">The write.</param>
@@ -87,8 +87,10 @@ internal sealed class WriteBatcher(
         using var either = CancellationTokenSource.CreateLinkedTokenSource(end.Token, cancellation);
         try
         {
-            var token = _provider is null ? null : HeaderText.OrNone(await _provider(either.Token), "The token");
-            if (_provider is not null && call.Owner?.Allows(token, isWrite: true) == false)
+            var token = tokens is null
+                ? null
+                : HeaderText.OrNone(await tokens.GetAsync(null, either.Token), "The token");
+            if (call.Owner?.Allows(token) == false)
             {
                 using var rejection = CallOwner.Rejection();
                 return await ResponseReader.ReadAsync(rejection, _time, timer: null, max: null, cancellation);
@@ -118,7 +120,7 @@ internal sealed class WriteBatcher(
         catch (Exception failed)
             when (failed is HttpRequestException or IOException or OperationCanceledException && waiting.TryClaim())
         {
-            // The provider has not reached its vault.
+            // The callback has not reached its vault or identity provider.
             return new Attempt.NotSent(AttemptSender.Reason(failed), failed);
         }
     }
@@ -241,7 +243,9 @@ internal sealed class WriteBatcher(
             var call = new Call(HttpMethod.Post, "/v1/batch")
             {
                 Body = Compose(batch),
-                Credentials = _provider is null ? null : options.WithOnlyToken(queue.Token),
+                Credentials = HasProvider ? options.WithOnlyToken(queue.Token) : null,
+                // All writes of a queue were allowed the same token, so any one stands for their user.
+                Owner = batch[0].Call.Owner,
                 ContentType = "application/json",
                 IsRepeatable = batch.TrueForAll(static waiting => waiting.Call.Kind is CallKind.RepeatableWrite),
                 IsRepeat = queue.IsRepeat ? true : null,
@@ -288,7 +292,7 @@ internal sealed class WriteBatcher(
             };
 
         // A write that is sent alone asks the provider again, which may have a newer token by now.
-        isRejected |= _provider is not null && attempt is Attempt.Responded { Status: HttpStatusCode.Unauthorized };
+        isRejected |= HasProvider && attempt is Attempt.Responded { Status: HttpStatusCode.Unauthorized };
 
         // After a rejection, which one invalid item is enough for, null makes each caller send its write alone and get
         // its own response. Any other failure, such as a broken connection, is the result of every write.

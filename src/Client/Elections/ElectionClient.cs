@@ -12,23 +12,20 @@ public class ElectionClient
 {
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(1);
 
-    private readonly LockClient _locks;
-    private readonly RowCalls _kv;
-    private readonly ChangeWaiter _changes;
+    private readonly Dispatcher _dispatcher;
+    private readonly Requests _requests;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected ElectionClient()
     {
-        _locks = null!;
-        _kv = null!;
-        _changes = null!;
+        _dispatcher = null!;
+        _requests = null!;
     }
 
-    internal ElectionClient(LockClient locks, RowCalls kv, ChangeWaiter changes)
+    internal ElectionClient(Dispatcher dispatcher, Requests requests)
     {
-        _locks = locks;
-        _kv = kv;
-        _changes = changes;
+        _dispatcher = dispatcher;
+        _requests = requests;
     }
 
     /// <summary>Waits until this caller is elected. The leadership lasts until it is disposed of or lost.</summary>
@@ -56,12 +53,13 @@ public class ElectionClient
         CancellationToken cancellation = default
     )
     {
-        using var scope = CallScope.Begin();
         ArgumentNullException.ThrowIfNull(value);
+        var dispatcher = _dispatcher.ForWork();
+        var locks = new LockClient(dispatcher, _requests);
         while (true)
         {
-            var held = await _locks.AcquireAsync(name, options, cancellation);
-            var lead = new Leadership(held, _kv);
+            var held = await locks.AcquireAsync(name, options, cancellation);
+            var lead = new Leadership(held, RowCalls.OfKv(dispatcher, _requests));
             try
             {
                 await lead.ProclaimAsync(value, cancellation);
@@ -88,11 +86,14 @@ public class ElectionClient
         string name,
         ReadOptions? options = null,
         CancellationToken cancellation = default
-    ) => Leader((await _kv.GetAsync(Leadership.KeyOf(name), options, cancellation)).Row);
+    ) =>
+        Leader(
+            (await RowCalls.OfKv(_dispatcher, _requests).GetAsync(Leadership.KeyOf(name), options, cancellation)).Row
+        );
 
     /// <summary>
     /// Yields the current leader, and then each change. Rapid changes may be coalesced, but the latest is always
-    /// yielded. The enumeration continues through cluster outages.
+    /// yielded. The enumeration continues through cluster outages, and throws when its user signs out.
     /// </summary>
     /// <param name="name">The election's name.</param>
     /// <param name="cancellation">Stops the enumeration.</param>
@@ -103,11 +104,13 @@ public class ElectionClient
     {
         var key = Leadership.KeyOf(name);
         var options = new ReadOptions { Consistency = Consistency.Linearizable };
+        var dispatcher = _dispatcher.ForWork();
+        var (kv, changes) = (RowCalls.OfKv(dispatcher, _requests), new ChangeWaiter(dispatcher, _requests));
         ElectedLeader? last = null;
         for (var first = true; ; first = false)
         {
             var (row, source) = await RetryWhileUnavailableAsync(
-                () => _kv.GetAsync(key, options, cancellation),
+                () => kv.GetAsync(key, options, cancellation),
                 cancellation
             );
             var leader = Leader(row);
@@ -118,7 +121,7 @@ public class ElectionClient
             }
 
             // Wait for a change of the row after the revision that was read. A spurious wake-up only repeats the read.
-            await _changes.WaitAsync("kv", key, (source.Revision ?? 0) + 1, cancellation);
+            await changes.WaitAsync("kv", key, (source.Revision ?? 0) + 1, cancellation);
         }
     }
 
@@ -132,7 +135,7 @@ public class ElectionClient
             }
             catch (ClusterUnavailableException)
             {
-                await Task.Delay(_retryDelay, _locks.Leases.Time, cancellation);
+                await Task.Delay(_retryDelay, _dispatcher.Time, cancellation);
             }
         }
     }

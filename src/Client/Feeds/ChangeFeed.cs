@@ -13,7 +13,8 @@ namespace RaftCluster.Client;
 /// Enumerating throws <see cref="RaftClusterException"/> with the code <c>compacted</c> if the next revision is no
 /// longer in the history, or <c>malformed</c> if a restore or recovery started another history (discard the token and
 /// the cursor, and restart from a snapshot). It throws <see cref="ClusterUnavailableException"/> when
-/// <see cref="FeedQuery.Patience"/> expires.
+/// <see cref="FeedQuery.Patience"/> expires. A feed belongs to the user who created it, and throws
+/// <c>unauthenticated</c> after that user's sign-out. To continue, create another with its <see cref="Cursor"/>.
 /// </remarks>
 public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
 {
@@ -37,7 +38,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
 
     internal ChangeFeed(Dispatcher dispatcher, FeedQuery query)
     {
-        _dispatcher = dispatcher;
+        _dispatcher = dispatcher.ForWork();
         _query = query;
         _history = query.Cursor?.History ?? dispatcher.SessionToken;
         // From 0 requests a snapshot, and null the changes from now on. Neither names a revision to resume at.
@@ -60,7 +61,33 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
 
     /// <summary>Enumerates the events from <see cref="Next"/> on.</summary>
     /// <param name="cancellationToken">Stops the enumeration.</param>
-    public virtual async IAsyncEnumerator<ChangeEvent> GetAsyncEnumerator(CancellationToken cancellationToken = default)
+    public virtual IAsyncEnumerator<ChangeEvent> GetAsyncEnumerator(CancellationToken cancellationToken = default) =>
+        _dispatcher.WorkOwner is null ? ReadAsync(cancellationToken) : ReadUntilSignOutAsync(cancellationToken);
+
+    private async IAsyncEnumerator<ChangeEvent> ReadUntilSignOutAsync(CancellationToken cancellationToken)
+    {
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _dispatcher.SignedOut);
+        await using var events = ReadAsync(either.Token);
+        while (true)
+        {
+            try
+            {
+                if (!await events.MoveNextAsync())
+                {
+                    yield break;
+                }
+            }
+            catch (OperationCanceledException) when (either.IsCancellationRequested)
+            {
+                cancellationToken.ThrowIfCancellationRequested();
+                throw CallOwner.SignOutException();
+            }
+
+            yield return events.Current;
+        }
+    }
+
+    private async IAsyncEnumerator<ChangeEvent> ReadAsync(CancellationToken cancellationToken)
     {
         // A feed has two phases. If the query asks for one, a snapshot of all rows comes first, and Next is null until
         // it is complete. Then the transactions follow, and Next is the revision at which to reconnect.
@@ -111,6 +138,8 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                             break;
                         }
 
+                        // This comes before the cursor moves, so that the user misses nothing after signing in again.
+                        await _dispatcher.ThrowIfSignedOutAsync(cancellationToken);
                         outage.Reset();
                         if (line is FeedLine.Event { Change: var change } && TryAccept(change))
                         {

@@ -98,6 +98,11 @@ internal sealed class FeedRequest(Dispatcher dispatcher, Uri endpoint, string ta
     private async Task<HttpResponseMessage> SendAsync(HttpMessageInvoker http, string? session, CancellationToken end)
     {
         using var request = Requests.Message(dispatcher.Options, HttpMethod.Get, endpoint, target);
+        if (dispatcher.WorkOwner is { } owner)
+        {
+            request.Options.Set(CallOwner.Key, owner);
+        }
+
         request.Headers.Put("Accept", "application/x-ndjson; session=true");
         if (session is not null)
         {

@@ -58,9 +58,6 @@ public sealed class RaftClusterSettings
     /// <inheritdoc cref="RaftClusterOptions.ThrowOnRefusal"/>
     public bool ThrowOnRefusal { get; set; }
 
-    /// <inheritdoc cref="RaftClusterOptions.RejectEmptyPrefix"/>
-    public bool RejectEmptyPrefix { get; set; }
-
     /// <inheritdoc cref="RaftClusterOptions.ConnectTimeout"/>
     public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
@@ -117,7 +114,6 @@ public sealed class RaftClusterSettings
         new()
         {
             ThrowOnRefusal = ThrowOnRefusal,
-            RejectEmptyPrefix = RejectEmptyPrefix,
             Token = Token,
             TokenFile = TokenFile,
             TokenProvider = TokenProvider,

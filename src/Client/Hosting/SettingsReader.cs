@@ -35,7 +35,6 @@ internal static class SettingsReader
         ["GatherWrites"] = (settings, text) => settings.GatherWrites = ParseBoolean(text),
         ["Http2"] = (settings, text) => settings.Http2 = ParseBoolean(text),
         ["ThrowOnRefusal"] = (settings, text) => settings.ThrowOnRefusal = ParseBoolean(text),
-        ["RejectEmptyPrefix"] = (settings, text) => settings.RejectEmptyPrefix = ParseBoolean(text),
     };
 
     /// <summary>

@@ -57,6 +57,8 @@ public abstract partial class SingleInstanceService : BackgroundService
             catch (RaftClusterException transient)
                 when (transient.Retryable
                     || transient is ClusterUnavailableException or OutcomeUnknownException or FencedException
+                    // The service's token has got another subject. The lock is requested again with that token.
+                    || CallOwner.IsSignOut(transient)
                 )
             {
                 LogInterrupted(_log, _name, transient);

@@ -29,10 +29,11 @@ public class LeaseClient
         _requests = requests;
     }
 
-    internal TimeProvider Time => _dispatcher.Time;
-
     /// <summary>The clock for keep-alives. Its timers work even while the thread pool is busy.</summary>
     internal TimeProvider RenewalTime => _dispatcher.RenewalTime;
+
+    /// <inheritdoc cref="Dispatcher.SignedOut"/>
+    internal CancellationToken SignedOut => _dispatcher.SignedOut;
 
     /// <summary>Grants a lease and keeps it alive in the background. Disposing of the handle revokes it.</summary>
     /// <param name="timeToLive">
@@ -55,16 +56,16 @@ public class LeaseClient
         CancellationToken cancellation = default
     )
     {
-        using var scope = CallScope.Begin();
-        var (grant, sentAt, session) = await GrantCoreAsync(timeToLive, owner, options, cancellation);
+        var leases = new LeaseClient(_dispatcher.ForWork(), _requests);
+        var (grant, sentAt, session) = await leases.GrantCoreAsync(timeToLive, owner, options, cancellation);
         // A replayed response belongs to an earlier attempt, so part of the TTL may have elapsed. Renew at once.
         var countedFrom = grant.Replayed
-            ? await RenewAsync(grant.Id, timeout: null, session: null, cancellation) ?? sentAt
+            ? await leases.RenewAsync(grant.Id, timeout: null, session: null, cancellation) ?? sentAt
             : sentAt;
         return new LeaseHandle(
-            this,
+            leases,
             grant.Id,
-            new LeaseRenewer(this, grant.Id, grant.TimeToLive, countedFrom, session)
+            new LeaseRenewer(leases, grant.Id, grant.TimeToLive, countedFrom, session)
         );
     }
 

@@ -25,7 +25,7 @@ public class LeaseHandle : IAsyncDisposable
 
     /// <summary>
     /// Cancelled when the lease has ended or may have: a full time to live has passed since the last successful renewal
-    /// was sent. Disposing does not cancel it.
+    /// was sent, or its user has signed out. Disposing does not cancel it.
     /// </summary>
     public virtual CancellationToken Lost => _renewer.Lost;
 

@@ -43,7 +43,9 @@ internal sealed class LeaseRenewer : IDisposable
         _ = RunAsync(_stop.Token);
     }
 
-    /// <summary>Cancelled when the lease no longer exists, or its TTL has elapsed without a renewal.</summary>
+    /// <summary>
+    /// Cancelled when the lease no longer exists, its TTL has elapsed without a renewal, or its user has signed out.
+    /// </summary>
     internal CancellationToken Lost { get; }
 
     /// <summary>
@@ -76,6 +78,7 @@ internal sealed class LeaseRenewer : IDisposable
 
     private async Task RunAsync(CancellationToken stop)
     {
+        using var signOut = _leases.SignedOut.Register(SignalLost);
         var pause = (_timeToLive / 3) - Elapsed;
         try
         {
@@ -103,9 +106,14 @@ internal sealed class LeaseRenewer : IDisposable
                     ScheduleExpiry();
                     pause = (_timeToLive / 3) - Elapsed;
                 }
+                catch (RaftClusterException refused) when (CallOwner.IsSignOut(refused))
+                {
+                    SignalLost();
+                    return;
+                }
                 catch (Exception) when (!stop.IsCancellationRequested)
                 {
-                    // Whatever the cause, retry until the TTL has elapsed.
+                    // After any other failure, retry until the TTL has elapsed.
                     pause = _timeToLive / 20;
                 }
             }

@@ -22,11 +22,11 @@ public class LockClient
         Leases = null!;
     }
 
-    internal LockClient(Dispatcher dispatcher, Requests requests, LeaseClient leases)
+    internal LockClient(Dispatcher dispatcher, Requests requests)
     {
         _dispatcher = dispatcher;
         _requests = requests;
-        Leases = leases;
+        Leases = new LeaseClient(dispatcher, requests);
     }
 
     internal LeaseClient Leases { get; }
@@ -52,7 +52,8 @@ public class LockClient
         LockOptions? options = null,
         CancellationToken cancellation = default
     ) =>
-        await AcquireCoreAsync(name, options ?? new LockOptions(), Timeout.InfiniteTimeSpan, cancellation) switch
+        await ForWork()
+            .AcquireCoreAsync(name, options ?? new LockOptions(), Timeout.InfiniteTimeSpan, cancellation) switch
         {
             LockResult.Acquired acquired => acquired.Handle,
             LockResult.Held held => throw new LockHeldException(name, held),
@@ -70,7 +71,7 @@ public class LockClient
         string name,
         LockOptions? options = null,
         CancellationToken cancellation = default
-    ) => AcquireCoreAsync(name, options ?? new LockOptions(), TimeSpan.Zero, cancellation);
+    ) => ForWork().AcquireCoreAsync(name, options ?? new LockOptions(), TimeSpan.Zero, cancellation);
 
     /// <summary>Returns the status of a lock, or null if it has no holder, waiter or guard.</summary>
     /// <param name="name">The lock's name.</param>
@@ -184,6 +185,9 @@ public class LockClient
         }
     }
 
+    /// <summary>The wait, the renewals and the release of a lock all belong to the user who asked for it.</summary>
+    private LockClient ForWork() => new(_dispatcher.ForWork(), _requests);
+
     private async Task<LockResult> AcquireCoreAsync(
         string name,
         LockOptions options,
@@ -191,7 +195,6 @@ public class LockClient
         CancellationToken cancellation
     )
     {
-        using var scope = CallScope.Begin();
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.TimeToLive, TimeSpan.Zero);
         var owner = options.Owner ?? LockOwner.New();
         var acquisition = new LockAcquisition(

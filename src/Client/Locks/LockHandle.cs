@@ -47,8 +47,9 @@ public class LockHandle : IAsyncDisposable
 
     /// <summary>
     /// Cancelled when the lock was lost or may have been: a full time to live has passed since the last successful
-    /// renewal was sent. Stop all work under the lock then. Exclusive writes also need the <see cref="Fence"/>, because
-    /// a process can be paused between checking this token and writing. Releasing does not cancel it.
+    /// renewal was sent, or its user has signed out. Stop all work under the lock then. Exclusive writes also need the
+    /// <see cref="Fence"/>, because a process can be paused between checking this token and writing. Releasing does not
+    /// cancel it.
     /// </summary>
     public virtual CancellationToken Lost => _renewer.Lost;
 
@@ -58,6 +59,9 @@ public class LockHandle : IAsyncDisposable
     /// <summary>Releases the lock, which passes to the next waiter.</summary>
     /// <param name="cancellation">Cancels the call. The lock then ends when its time to live expires.</param>
     /// <returns>Whether it was held until now; false when it had been lost, or released before.</returns>
+    /// <exception cref="RaftClusterException">
+    /// <c>unauthenticated</c>: its user has signed out. The lock then ends when its time to live expires.
+    /// </exception>
     public virtual async Task<bool> ReleaseAsync(CancellationToken cancellation = default) =>
         // Only the call that stops the renewals sends the release. Its timeout (Patience) is short if the lock is
         // already presumed lost. The grant's session keeps it from releasing another lock after a restore.

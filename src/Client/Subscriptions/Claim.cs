@@ -54,7 +54,7 @@ internal sealed class Claim : IAsyncDisposable
 
     internal IReadOnlyList<SubscriptionEvent> Events { get; }
 
-    /// <summary>Is cancelled when the cluster has ended the claim, or has not extended it in time.</summary>
+    /// <summary>Is cancelled when the claim has ended or was not extended in time, and at a sign-out.</summary>
     internal CancellationToken Lost { get; }
 
     /// <summary>Cancelled when the worker stops. An event that it abandons then does not count as failed.</summary>
@@ -196,6 +196,7 @@ internal sealed class Claim : IAsyncDisposable
     // Every third of the claim's duration, sends the pending verdicts and extends the claim.
     private async Task ExtendLoopAsync()
     {
+        using var signOut = _calls.Dispatcher.SignedOut.Register(() => _ = _lost.CancelAsync());
         try
         {
             var pause = _duration / 3;
@@ -249,10 +250,11 @@ internal sealed class Claim : IAsyncDisposable
         {
             return await _calls.SendAsync(call, static _ => true, cancellationToken);
         }
-        catch (RaftClusterException ended) when (ended.Problem?.Status is 404 or 409 or 410)
+        catch (RaftClusterException ended)
+            when (ended.Problem?.Status is 404 or 409 or 410 || CallOwner.IsSignOut(ended))
         {
-            // The cluster no longer has this claim, or its subscription. That concerns the worker only if it still has
-            // events to process.
+            // The cluster no longer has this claim or its subscription, or the user has gone. That concerns the worker
+            // only if it still has events to process. Its next poll reports a sign-out.
             if (HasOpenEvents())
             {
                 await _lost.CancelAsync();

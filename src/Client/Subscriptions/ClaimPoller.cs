@@ -31,7 +31,7 @@ internal sealed class ClaimPoller
             );
         }
 
-        _calls = calls;
+        _calls = calls.ForWork();
         _path = path;
         Max = options.Most;
         _timeout = Timeouts.Of(options.Patience);
@@ -103,6 +103,10 @@ internal sealed class ClaimPoller
             }
         }
     }
+
+    /// <inheritdoc cref="Dispatcher.ThrowIfSignedOutAsync"/>
+    internal ValueTask ThrowIfSignedOutAsync(CancellationToken cancellation) =>
+        _calls.Dispatcher.ThrowIfSignedOutAsync(cancellation);
 
     /// <summary>Whether a failure is caused by the cluster's state rather than by the request.</summary>
     internal static bool IsOutage(RaftClusterException failed) =>

@@ -17,6 +17,9 @@ internal sealed class SubscriptionCalls(Dispatcher dispatcher, Requests requests
 
     internal TimeSpan Timeout => requests.Timeout;
 
+    /// <summary>The calls of one worker, which belong to the user who starts it.</summary>
+    internal SubscriptionCalls ForWork() => new(dispatcher.ForWork(), requests);
+
     /// <summary>Builds a read. The leader serves it, regardless of the client's default consistency.</summary>
     internal static Call Read(string name, string target) =>
         new(HttpMethod.Get, target) { Name = $"subscription.{name}", PrefersLeader = true };

@@ -21,7 +21,8 @@ public sealed partial class SubscriptionClient
     /// <param name="options">The worker's name, and the size of its batches.</param>
     /// <param name="cancellationToken">Ends the loop with an <see cref="OperationCanceledException"/>.</param>
     /// <exception cref="RaftClusterException">
-    /// The subscription is missing or lost, the token may not use it, or the cluster stays unreachable.
+    /// The subscription is missing or lost, the token may not use it, the cluster stays unreachable, or the user who
+    /// began the loop has signed out.
     /// </exception>
     public IAsyncEnumerable<TakenEvent> Take(
         TakeOptions? options = null,
@@ -69,6 +70,7 @@ public sealed partial class SubscriptionClient
         while (true)
         {
             await using var claim = await poller.TakeAsync(poller.Max, cancellationToken);
+            await poller.ThrowIfSignedOutAsync(cancellationToken);
 
             // The reader returns null for an event that it has failed as unreadable, and OfType leaves those out.
             List<TakenEvent<T>> batch = [.. claim.Events.Select(taken => read(claim, taken)).OfType<TakenEvent<T>>()];
@@ -140,6 +142,7 @@ public sealed partial class SubscriptionClient
             foreach (var taken in claim.Events)
             {
                 cancellationToken.ThrowIfCancellationRequested();
+                await poller.ThrowIfSignedOutAsync(cancellationToken);
 
                 // Release the rest of the batch if the claim has expired, or this worker is too slow for it.
                 if (claim.Lost.IsCancellationRequested || time.GetElapsedTime(begun) > ClaimPoller.MaxBatchTime)

@@ -169,7 +169,7 @@ public class TableClient
     ) => _rows.DeleteAsync(key, options, cancellation);
 
     /// <summary>Removes all rows with a key prefix, in one transaction.</summary>
-    /// <param name="prefix">The key prefix; empty for all rows, unless the client has <c>RejectEmptyPrefix</c>.</param>
+    /// <param name="prefix">The key prefix. An empty one throws: use <see cref="DeleteAllAsync"/> for that.</param>
     /// <param name="options">The durability and the fences.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeletePrefixAsync(

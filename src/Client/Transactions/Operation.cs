@@ -62,8 +62,17 @@ public abstract class Operation
     /// <param name="table">Their table.</param>
     /// <param name="query">The rows to delete, by prefix, start and end.</param>
     /// <returns>An operation whose result is the number of deleted rows.</returns>
+    /// <exception cref="ArgumentException">The prefix is empty, or the query has a filter or a limit.</exception>
     public static Operation<long> DeleteRange(string table, RangeQuery query) =>
-        new("deleteRange", Writing(table, query), static result => result.GetProperty("deleted").GetInt64());
+        query switch
+        {
+            { Prefix: "" } => throw new ArgumentException(Prefixes.EmptyInDelete, nameof(query)),
+            { Limit: not null } => throw new ArgumentException(
+                "A range delete removes every row of its range: leave Limit null, and narrow it with Start and End.",
+                nameof(query)
+            ),
+            _ => new("deleteRange", Writing(table, query), static result => result.GetProperty("deleted").GetInt64()),
+        };
 
     internal void Write(Utf8JsonWriter writer)
     {

@@ -5,6 +5,9 @@ namespace RaftCluster.Client;
 /// </summary>
 internal static class Prefixes
 {
+    /// <summary>The error for an empty prefix in a delete. A missing setting gives such a prefix.</summary>
+    internal const string EmptyInDelete = "The prefix must not be empty. To delete every row, use DeleteAllAsync.";
+
     /// <summary>Rejects a prefix that ends in <c>*</c>, because it would match almost no key.</summary>
     /// <param name="prefix">The key prefix.</param>
     /// <param name="what">The prefix's purpose, for the start of the error message.</param>

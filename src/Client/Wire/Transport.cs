@@ -28,8 +28,6 @@ internal sealed class Transport : IDisposable
 
     // Null with the user's own handler.
     private readonly HttpMessageInvoker? _unpooled;
-    private readonly TokenSource? _tokens;
-    private readonly bool _hasProvider;
     private readonly Func<string?>? _awaitedIssuer;
     private volatile bool _hasBlocked;
 
@@ -64,14 +62,13 @@ internal sealed class Transport : IDisposable
             }
         }
 
-        _tokens = TokenSource.Of(options);
-        _hasProvider = options.TokenProvider is not null;
+        Tokens = TokenSource.Of(options);
         Http = new HttpMessageInvoker(WithToken(handler), disposeHandler: options.Handler is null);
         _blocking = blocking is null ? null : new HttpMessageInvoker(WithToken(blocking));
         _unpooled = unpooled is null ? null : new HttpMessageInvoker(WithToken(unpooled));
 
         HttpMessageHandler WithToken(HttpMessageHandler inner) =>
-            _tokens is null ? inner : new TokenRefreshHandler(inner, _tokens);
+            Tokens is { } tokens ? new TokenRefreshHandler(inner, tokens) : inner;
     }
 
     internal HttpMessageInvoker Http { get; }
@@ -92,13 +89,11 @@ internal sealed class Transport : IDisposable
     /// <inheritdoc cref="ChainBuilder.Awaited"/>
     internal string? AwaitedIssuer => _awaitedIssuer?.Invoke();
 
-    internal CallOwner? NewOwner() =>
-        _hasProvider || _tokens?.Renewal is not null ? new CallOwner(_tokens?.Renewal?.SignIn) : null;
-
-    internal void ForgetToken() => _tokens?.Renewal?.Forget();
+    /// <summary>Null if the client's token is fixed.</summary>
+    internal TokenSource? Tokens { get; }
 
     /// <summary>Creates a watch for the token of one request; null if no change of it can be detected.</summary>
-    internal TokenWatch? WatchToken() => _tokens?.Peek is { } peek ? new TokenWatch(peek) : null;
+    internal TokenWatch? WatchToken() => Tokens?.Peek is { } peek ? new TokenWatch(peek) : null;
 
     /// <summary>Sends a request whose response will be read completely. Inside a blocking call it blocks.</summary>
     internal Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, Uri endpoint, AttemptTimer timer)

@@ -71,6 +71,11 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
                 {
                     return ticket;
                 }
+
+                if (ticket.Lost.IsCancellationRequested)
+                {
+                    await ReleaseLostAsync(ticket);
+                }
             }
             finally
             {
@@ -89,6 +94,19 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
         bool HasTimeLeft() =>
             !wait.IsCancellationRequested
             && (timeout == Timeout.InfiniteTimeSpan || Stopwatch.GetElapsedTime(started) < timeout);
+    }
+
+    /// <summary>Throws if the ticket's user has signed out, because the next ticket would be the next user's.</summary>
+    private static async Task ReleaseLostAsync(LockHandle ticket)
+    {
+        try
+        {
+            _ = await ticket.ReleaseAsync(CancellationToken.None);
+        }
+        catch (RaftClusterException failed) when (failed.Code is not "unauthenticated")
+        {
+            // The ticket will expire on its own.
+        }
     }
 
     /// <summary>Waits until the tickets ahead admit this one.</summary>

@@ -49,6 +49,21 @@ internal sealed class DeviceState(SqliteFile file)
         }
     }
 
+    /// <summary>The user to whom the file belongs; null until a JWT has shown one.</summary>
+    public (string Issuer, string Subject)? ReadUser()
+    {
+        foreach (var row in file.Query("SELECT issuer, subject FROM owner"))
+        {
+            return (row.GetString(0), row.GetString(1));
+        }
+
+        return null;
+    }
+
+    /// <summary>Adopts a user, unless the file already has one.</summary>
+    public void RecordUser(string issuer, string subject) =>
+        _ = file.Run("INSERT INTO owner SELECT $1, $2 WHERE NOT EXISTS (SELECT 1 FROM owner)", issuer, subject);
+
     /// <summary>Adopts a history, unless the device already has one.</summary>
     public void EnterHistory(string token) => Change("UPDATE device SET history = $1 WHERE history IS NULL", token);
 

@@ -41,11 +41,12 @@ internal sealed class SqliteFile : IDisposable
         """;
 
     /// <summary>
-    /// The tables for a download of all rows of a scope, and <c>seen</c> for the newest session token. A file of this
-    /// <see cref="Format"/> may lack them, so every open adds them if needed.
+    /// The tables for a download of all rows of a scope, <c>seen</c> for the newest session token, and <c>owner</c> for
+    /// the file's user. A file of this <see cref="Format"/> may lack them, so every open adds them if needed.
     /// </summary>
     private const string AddedTables = """
         CREATE TABLE IF NOT EXISTS seen(history TEXT NOT NULL, token TEXT NOT NULL, revision INTEGER NOT NULL);
+        CREATE TABLE IF NOT EXISTS owner(issuer TEXT NOT NULL, subject TEXT NOT NULL);
         CREATE TABLE IF NOT EXISTS staged(scope TEXT, key TEXT, value BLOB, revision INTEGER NOT NULL,
             PRIMARY KEY(scope, key)) WITHOUT ROWID;
         CREATE TABLE IF NOT EXISTS listings(scope TEXT PRIMARY KEY, history TEXT NOT NULL, revision INTEGER NOT NULL,

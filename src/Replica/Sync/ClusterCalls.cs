@@ -17,7 +17,7 @@ namespace RaftCluster.Replica.Sync;
 /// request sends the newest token of that history. A cluster that was restored, or has lost that token's revision,
 /// rejects the request, and so the device learns of it.
 /// </remarks>
-internal sealed class ClusterCalls(RaftClusterClient client, DeviceStore store)
+internal sealed class ClusterCalls(ReplicaUser user, DeviceStore store)
 {
     /// <summary>Whether a node rejected a request because it has another history.</summary>
     public static bool IsOfOtherHistory(RaftClusterException rejected) =>
@@ -225,7 +225,7 @@ internal sealed class ClusterCalls(RaftClusterClient client, DeviceStore store)
     {
         if (history is null)
         {
-            return await client.SendForReplicaAsync(call, cancellation);
+            return await user.SendAsync(call, cancellation);
         }
 
         // Each attempt takes the newest token. Suppose an upload is acknowledged during a long poll, and the cluster is
@@ -235,7 +235,7 @@ internal sealed class ClusterCalls(RaftClusterClient client, DeviceStore store)
         {
             NewestSession = () => store.Seen.TokenIn(history),
         };
-        var response = await client.SendForReplicaAsync(call, cancellation);
+        var response = await user.SendAsync(call, cancellation);
         // A site that is linked to the device's site may accept the token too, and respond with a token of its own. Do
         // not keep that one: later requests would pass there, although the device's revisions are not that site's.
         if (

@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using RaftCluster.Client;
 using RaftCluster.Replica.Storage;
 using RaftCluster.Shared;
 
@@ -51,11 +50,11 @@ internal sealed class Synchronizer : IAsyncDisposable
     // For each download, the start time of its last successful catch-up.
     private readonly DateTimeOffset?[] _caughtUp;
 
-    public Synchronizer(DeviceStore store, RaftClusterClient client, bool autoSync)
+    public Synchronizer(DeviceStore store, ReplicaUser user, TimeProvider time, bool autoSync)
     {
-        var cluster = new ClusterCalls(client, store);
+        var cluster = new ClusterCalls(user, store);
         _store = store;
-        _time = client.Options.Time;
+        _time = time;
         _uploader = new Uploader(store, cluster, _time);
         _downloads = [.. store.Scopes.Select(scope => new Download(store, cluster, scope))];
         _errors = new Exception?[_downloads.Length + 1];

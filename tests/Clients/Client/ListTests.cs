@@ -156,7 +156,7 @@ public sealed class ListTests : IDisposable
             new DeleteResult.Deleted(10, 12),
             await client.DeletePrefixAsync("a&b", cancellation: Cancellation)
         );
-        Assert.Equal(new DeleteResult.Deleted(11, 0), await client.DeletePrefixAsync("", cancellation: Cancellation));
+        Assert.Equal(new DeleteResult.Deleted(11, 0), await client.DeleteAllAsync(cancellation: Cancellation));
         Assert.Equal(new DeleteResult.Deleted(12, 1), await client.DeleteAsync("a", cancellation: Cancellation));
         Assert.Equal(
             ["/v1/kv?prefix=a%26b&count=true", "/v1/kv?prefix=a%26b", "/v1/kv?prefix=&all=true", "/v1/kv/a"],
