@@ -12,7 +12,8 @@ namespace RaftCluster.Extensions.Configuration;
 /// configuration. A running application keeps its last good values through any failure, which is only reported.
 /// <para>
 /// Only the start can fail. Unless the source is <c>Optional</c>, it fails if the cluster is unavailable and no values
-/// are known, or with <c>Strict</c> if a row is unreadable. With <c>RequireRows</c>, it also fails if there are no rows.
+/// are known, or if a row is unreadable and has no last good values. With <c>RequireRows</c>, it also fails if there
+/// are no rows.
 /// </para>
 /// </remarks>
 internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, IDisposable
@@ -228,11 +229,14 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             return rows.Without(key);
         }
 
+        var good = before.Rows.GetValueOrDefault(key);
         try
         {
-            return rows.With(key, Read(key, path, value, before));
+            var isText = path.Length > 0 && _source.TextSettings.Contains(path);
+            var wasDocument = good?.Keys.Any(known => known.Length > path.Length) == true;
+            return rows.With(key, RowReader.Read(path, value, isText, wasDocument));
         }
-        catch (FormatException unreadable) when (before.Rows.TryGetValue(key, out var good))
+        catch (FormatException unreadable) when (good is not null)
         {
             Report(
                 new FormatException($"The row '{key}' keeps its last good values. {unreadable.Message}", unreadable)
@@ -242,7 +246,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         catch (FormatException unreadable)
         {
             var missing = new FormatException($"The row '{key}' can't be read. {unreadable.Message}", unreadable);
-            if (!_hasStarted && _source.Strict && !_source.Optional)
+            if (!_hasStarted && !_source.Optional)
             {
                 throw missing;
             }
@@ -250,28 +254,6 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             Report(missing);
             return rows;
         }
-    }
-
-    /// <summary>Returns a row's values, and reports a doubt about them.</summary>
-    /// <exception cref="FormatException">The row is unreadable.</exception>
-    private Dictionary<string, string?> Read(string key, string path, RowValue value, ConfigurationRows before)
-    {
-        var settings = RowReader.Read(path, value, isText: path.Length > 0 && _source.TextSettings.Contains(path));
-        if (settings.Doubt is not { } doubt)
-        {
-            return settings.Values;
-        }
-
-        // A typo in a row that was a document would otherwise remove all its settings from a running service.
-        var wasDocument = before.Rows.GetValueOrDefault(key)?.Keys.Any(known => known.Length > path.Length) == true;
-        if (_source.Strict || (settings.IsText && wasDocument))
-        {
-            throw new FormatException(doubt);
-        }
-
-        var effect = settings.IsText ? "is used as plain text" : "is used, and its last value takes effect";
-        Report(new InvalidDataException($"The row '{key}' {effect}. {doubt}"));
-        return settings.Values;
     }
 
     private void Publish(ConfigurationRows rows, CancellationToken stopped)

@@ -30,7 +30,7 @@ public sealed class RaftClusterConfigurationSource : IConfigurationSource
 
     /// <summary>
     /// Whether startup continues without values that neither the cluster nor the local copy can provide, because the
-    /// cluster is unavailable or, with <see cref="Strict"/>, a row can't be read.
+    /// cluster is unavailable or a row can't be read.
     /// </summary>
     public bool Optional { get; set; }
 
@@ -38,13 +38,6 @@ public sealed class RaftClusterConfigurationSource : IConfigurationSource
     /// Whether startup fails if the prefix has no rows. Otherwise this is reported to <see cref="OnError"/>.
     /// </summary>
     public bool RequireRows { get; set; }
-
-    /// <summary>
-    /// Whether startup fails on an unreadable row that has no last good values. A text that resembles JSON, and JSON
-    /// with two values for one setting, then count as unreadable. Otherwise all these are reported to
-    /// <see cref="OnError"/>.
-    /// </summary>
-    public bool Strict { get; set; }
 
     /// <summary>
     /// The settings, such as <c>Search:Filter</c>, whose rows are plain text and are never parsed as JSON. A text such

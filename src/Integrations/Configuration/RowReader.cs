@@ -4,15 +4,6 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Extensions.Configuration;
 
-/// <summary>The settings in a row.</summary>
-/// <param name="Values">The settings by their paths.</param>
-/// <param name="IsText">Whether the row is one plain value, and no JSON document.</param>
-internal sealed record RowSettings(Dictionary<string, string?> Values, bool IsText)
-{
-    /// <summary>Why the row may not mean what its author intended; null if nothing suggests that.</summary>
-    public string? Doubt { get; set; }
-}
-
 /// <summary>Converts a row to settings: one for plain text, and many for a JSON document.</summary>
 internal static class RowReader
 {
@@ -41,19 +32,21 @@ internal static class RowReader
     internal static bool IsFolder(string key, RowValue row) => key.EndsWith('/') && row.Value.IsEmpty;
 
     /// <summary>Returns the settings in a row, by their paths.</summary>
+    /// <param name="path">The row's path.</param>
+    /// <param name="row">Its value.</param>
+    /// <param name="isText">Whether the application has declared it as plain text.</param>
+    /// <param name="wasDocument">Whether its last good value was a JSON object or array.</param>
     /// <exception cref="FormatException">The row is no text, or broken JSON.</exception>
-    internal static RowSettings Read(string path, RowValue row, bool isText = false)
+    internal static Dictionary<string, string?> Read(string path, RowValue row, bool isText, bool wasDocument)
     {
         var text = Text(row.Value);
-        string? doubt = null;
 
         // The row of the prefix itself has no path for a plain value. For other rows, the text or its type decides.
         var mustBeJson =
             path.Length == 0
             || JsonHeuristics.BeginsAsJson(text)
             || row.ContentType?.Contains("json", StringComparison.OrdinalIgnoreCase) == true;
-        var resemblesJson = JsonHeuristics.ResemblesJson(text);
-        if (!isText && (mustBeJson || resemblesJson || JsonHeuristics.MayBeJson(text)))
+        if (!isText && (mustBeJson || JsonHeuristics.MayBeJson(text)))
         {
             try
             {
@@ -61,19 +54,17 @@ internal static class RowReader
             }
             catch (Exception broken) when (broken is JsonException or InvalidOperationException)
             {
-                // A text that only starts with a bracket, such as "{0} items", is used as a plain value below.
-                if (mustBeJson)
+                // A text that only starts with a bracket, such as "{0} items", is used as a plain value below. In place
+                // of a document it is a typo, which would remove all the document's settings.
+                if (mustBeJson || wasDocument)
                 {
                     throw new FormatException($"It is not JSON: {broken.Message}", broken);
                 }
-
-                doubt = resemblesJson ? $"It resembles JSON, but is not: {broken.Message}" : null;
             }
         }
 
         // Drop one final line end, which an editor or echo has usually added.
-        var value = text.EndsWith("\r\n", StringComparison.Ordinal) ? text[..^2] : WithoutLineEnd(text);
-        return new RowSettings(new() { [path] = value }, IsText: true) { Doubt = doubt };
+        return new() { [path] = text.EndsWith("\r\n", StringComparison.Ordinal) ? text[..^2] : WithoutLineEnd(text) };
     }
 
     private static string WithoutLineEnd(string text) => text.EndsWith('\n') ? text[..^1] : text;
@@ -97,7 +88,7 @@ internal static class RowReader
         }
     }
 
-    private static RowSettings Document(string path, string text)
+    private static Dictionary<string, string?> Document(string path, string text)
     {
         using var document = JsonDocument.Parse(text, _lenient);
         if (path.Length == 0 && document.RootElement.ValueKind != JsonValueKind.Object)
@@ -105,13 +96,13 @@ internal static class RowReader
             throw new FormatException("The row whose key equals the prefix must be a JSON object.");
         }
 
-        var settings = new RowSettings(new(StringComparer.OrdinalIgnoreCase), IsText: false);
+        var settings = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
         Add(settings, path, document.RootElement);
         return settings;
     }
 
     /// <summary>Gives each value the path and the text that it would have in appsettings.json.</summary>
-    private static void Add(RowSettings settings, string path, JsonElement element)
+    private static void Add(Dictionary<string, string?> settings, string path, JsonElement element)
     {
         var below = path.Length == 0 ? "" : $"{path}:";
         switch (element.ValueKind)
@@ -141,13 +132,11 @@ internal static class RowReader
         }
     }
 
-    private static void Set(RowSettings settings, string path, string? value)
+    private static void Set(Dictionary<string, string?> settings, string path, string? value)
     {
-        if (settings.Values.TryGetValue(path, out var earlier) && earlier != value)
+        if (!settings.TryAdd(path, value) && settings[path] != value)
         {
-            settings.Doubt ??= $"It has two values for '{path}'.";
+            throw new FormatException($"It has two values for '{path}'.");
         }
-
-        settings.Values[path] = value;
     }
 }

@@ -9,8 +9,6 @@ namespace RaftCluster.Tests.Integrations;
 
 public sealed class ConfigurationTests : NodeTests
 {
-    private const string Doubtful = "(doubtful)";
-
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory();
     private readonly ConcurrentQueue<Exception> _errors = new();
 
@@ -57,24 +55,39 @@ public sealed class ConfigurationTests : NodeTests
         Assert.Equal(("25", "25"), (configuration["Mail:Port"], restarted["Mail:Port"]));
     }
 
-    [Fact]
-    public async Task Unreadable_row_without_good_values_fails_only_a_strict_start()
+    [Theory]
+    [InlineData("config/app", """{"Greeting":"hello" """)]
+    [InlineData("config/app/Payments", """{"Live":false,"Limit":100""")]
+    [InlineData("config/app/Payments", """{"Live":false,"live":true}""")]
+    public async Task Unreadable_row_without_good_values_fails_the_start(string key, string value)
     {
         await PutAsync("config/app/Other", "1");
-        await PutAsync("config/app", """{"Greeting":"hello" """);
+        await PutAsync(key, value);
 
-        var failed = Assert.Throws<FormatException>(() => Load(configure: source => source.Strict = true));
-        Assert.Contains("'config/app'", failed.Message, StringComparison.Ordinal);
+        var failed = Assert.Throws<FormatException>(() => Load());
+        Assert.Contains($"'{key}'", failed.Message, StringComparison.Ordinal);
         Assert.False(File.Exists(Copy));
 
-        using var usual = Load();
-        using var optional = Load(configure: source => (source.Strict, source.Optional) = (true, true));
-        Assert.Equal(("1", "1"), (usual["Other"], optional["Other"]));
-        Assert.Equal(2, _errors.Count);
+        using var optional = Load(configure: source => source.Optional = true);
+        Assert.Equal("1", optional["Other"]);
+        Assert.Contains($"'{key}'", Assert.Single(_errors).Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public async Task Texts_that_resemble_JSON_are_settings_and_are_reported()
+    public async Task New_unreadable_row_does_not_stop_a_running_service()
+    {
+        await PutAsync("config/app/Other", "1");
+        using var configuration = Load();
+
+        await PutAsync("config/app/Payments", """{"Live":false""");
+        await PutAsync("config/app/Other", "2");
+
+        await Eventually.HoldsAsync("the next change", () => configuration["Other"] == "2");
+        Assert.Contains("'config/app/Payments'", Assert.Single(_errors).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Texts_that_resemble_JSON_are_settings()
     {
         string[] texts =
         [
@@ -91,11 +104,10 @@ public sealed class ConfigurationTests : NodeTests
             await PutAsync($"config/app/Texts/{at}", text);
         }
 
-        Assert.Throws<FormatException>(() => Load(configure: source => source.Strict = true));
         using var configuration = Load();
 
         Assert.Equal(texts, configuration.GetSection("Texts").GetChildren().Select(one => one.Value));
-        Assert.Equal(texts.Length, _errors.Count);
+        Assert.Empty(_errors);
     }
 
     [Fact]
@@ -233,17 +245,12 @@ public sealed class ConfigurationTests : NodeTests
     [InlineData("//server/share", "A=//server/share")]
     [InlineData("/*", "A=/*")]
     [InlineData("# ini\n[mail]", "A=# ini\n[mail]")]
-    [InlineData("{Host:\"x\"}", Doubtful)]
-    [InlineData("{Port:25}", Doubtful)]
-    [InlineData("{\n  Host: x\n}", Doubtful)]
-    [InlineData("{'Host':'x'}", Doubtful)]
-    [InlineData("{\u201cHost\u201d:\u201cx\u201d}", Doubtful)]
-    [InlineData("[80, 443", Doubtful)]
-    [InlineData("['a', 'b']", Doubtful)]
-    [InlineData("[{Host:\"x\"}]", Doubtful)]
-    [InlineData("# mail\n{\"Host\":\"x\"}", Doubtful)]
-    [InlineData("/* mail {\"Host\":\"x\"}", Doubtful)]
-    [InlineData("{\"b\":1,\"B\":2}", "A:b=2 (doubtful)")]
+    [InlineData("{Port:25}", "A={Port:25}")]
+    [InlineData("['a', 'b']", "A=['a', 'b']")]
+    [InlineData("{\"b\":1,\"B\":1}", "A:b=1")]
+    [InlineData("{\"b\":1,\"B\":2}", null)]
+    [InlineData("# mail\n{\"Host\":\"x\"}", null)]
+    [InlineData("/* mail */ {\"Host\":", null)]
     [InlineData("[1.0,2.0)", "A=[1.0,2.0)")]
     [InlineData("[1.0, )", "A=[1.0, )")]
     [InlineData("[1.0,2.0.1]", "A=[1.0,2.0.1]")]
@@ -256,19 +263,15 @@ public sealed class ConfigurationTests : NodeTests
     public void Row_is_a_document_a_text_or_unreadable(string value, string? settings)
     {
         var row = new RowValue(Encoding.UTF8.GetBytes(value), ContentType: null);
+        Dictionary<string, string?> Read() => RowReader.Read("A", row, isText: false, wasDocument: false);
 
         if (settings is null)
         {
-            Assert.Throws<FormatException>(() => RowReader.Read("A", row));
+            Assert.Throws<FormatException>(() => Read());
             return;
         }
 
-        var read = RowReader.Read("A", row);
-        var shown = string.Join(' ', read.Values.Select(one => $"{one.Key}={one.Value}"));
-        Assert.Equal(
-            settings == Doubtful ? $"A={value} {Doubtful}" : settings,
-            read.Doubt is null ? shown : $"{shown} {Doubtful}"
-        );
+        Assert.Equal(settings, string.Join(' ', Read().Select(one => $"{one.Key}={one.Value}")));
     }
 
     [Fact]

@@ -7,16 +7,33 @@ namespace RaftCluster.Tests.Integrations;
 public sealed class MistakeTests : NodeTests
 {
     [Fact]
-    public async Task Empty_prefix_is_rejected_on_request_and_DeleteAll_deletes()
+    public async Task Empty_prefix_is_rejected_and_DeleteAll_deletes()
     {
-        using var careful = new RaftClusterClient(ClientOptions with { RejectEmptyPrefix = true });
+        await Client.Tables.EnsureSchemaAsync("t", new TableDefinition(), cancellation: Cancellation);
+        var table = Client.Table("t");
+        await table.PutAsync("a", "{}"u8.ToArray(), cancellation: Cancellation);
         await PutAsync("a", "v");
 
-        await Assert.ThrowsAsync<ArgumentException>(() => careful.DeletePrefixAsync("", null, Cancellation));
-        Assert.Equal(1, await Client.CountAsync(new(), null, Cancellation));
-        await careful.DeleteAllAsync(null, Cancellation);
-        Assert.Equal(0, await Client.CountAsync(new(), null, Cancellation));
+        ArgumentException[] errors =
+        [
+            await Assert.ThrowsAsync<ArgumentException>(() => Client.DeletePrefixAsync("", null, Cancellation)),
+            await Assert.ThrowsAsync<ArgumentException>(() => table.DeletePrefixAsync("", null, Cancellation)),
+            Assert.Throws<ArgumentException>(() => Operation.DeleteRange("t", new() { Prefix = "", End = "z" })),
+        ];
+
+        Assert.All(errors, error => Assert.Contains("DeleteAllAsync", error.Message, StringComparison.Ordinal));
+        Assert.Equal((1L, 1L), await CountAsync());
+        await Client.DeleteAllAsync(null, Cancellation);
+        await table.DeleteAllAsync(null, Cancellation);
+        Assert.Equal((0L, 0L), await CountAsync());
+
+        async Task<(long, long)> CountAsync() =>
+            (await Client.CountAsync(new(), null, Cancellation), await table.CountAsync(new(), null, Cancellation));
     }
+
+    [Fact]
+    public void Range_delete_rejects_a_limit_that_it_would_ignore() =>
+        Assert.Throws<ArgumentException>(() => Operation.DeleteRange("t", new() { Prefix = "a/", Limit = 10 }));
 
     [Fact]
     public async Task Feed_names_only_a_table_that_does_not_exist()
