@@ -21,9 +21,10 @@ public sealed class UserChangeTests : IDisposable
     [InlineData(false, "ada", "bob", false, true)]
     [InlineData(false, "ada", "ada", true, false)]
     [InlineData(false, "old.secret", "new.secret", false, false)]
-    [InlineData(false, "old.secret", "new.secret", true, false)]
-    [InlineData(true, "old.secret", "new.secret", true, false)]
-    [InlineData(true, "guest.secret", "ada", true, false)]
+    [InlineData(false, "guest.secret", "ada", false, false)]
+    [InlineData(false, "old.secret", "new.secret", true, true)]
+    [InlineData(true, "old.secret", "new.secret", true, true)]
+    [InlineData(true, "guest.secret", "ada", true, true)]
     [InlineData(true, "ada", "service.secret", true, true)]
     [InlineData(true, "ada", "bob", true, true)]
     [InlineData(true, "ada", "ada", true, false)]
@@ -98,7 +99,7 @@ public sealed class UserChangeTests : IDisposable
     [InlineData(false, false)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public async Task Sign_out_stops_a_list_only_if_it_began_with_a_jwt(bool renews, bool hasJwt)
+    public async Task Sign_out_stops_a_list_with_any_kind_of_token(bool renews, bool hasJwt)
     {
         using var client = Open(renews);
         _token = hasJwt ? Jwt("ada") : "old.secret";
@@ -114,22 +115,8 @@ public sealed class UserChangeTests : IDisposable
             await client.ListAsync(new RangeQuery(), null, Cancellation).ToListAsync(Cancellation)
         );
 
-        Assert.Equal(hasJwt ? "unauthenticated" : null, ((RaftClusterException?)failure)?.Code);
-        Assert.Equal(hasJwt ? 1 : 2, _script.Requests.Count);
-    }
-
-    [Fact]
-    public async Task Read_that_waits_for_the_first_sign_in_continues()
-    {
-        var signIn = new TaskCompletionSource<string>();
-        using var client = Open(renews: true, signIn: signIn.Task);
-        _ = _script.Problem(404, "absent", "not-applied", false);
-
-        var read = client.GetAsync("a", null, Cancellation);
-        client.ForgetToken();
-        signIn.SetResult(_token);
-
-        Assert.Null((await read).Row);
+        Assert.Equal("unauthenticated", ((RaftClusterException?)failure)?.Code);
+        Assert.Single(_script.Requests);
     }
 
     [Theory]
@@ -137,51 +124,50 @@ public sealed class UserChangeTests : IDisposable
     [InlineData(false, true)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public async Task Write_before_the_first_sign_in_belongs_to_that_user(bool batches, bool signsOut)
+    public async Task Write_that_awaits_its_first_token_ends_only_at_a_sign_out(bool batches, bool signsOut)
     {
         var signIn = new TaskCompletionSource<string>();
         using var client = Open(renews: true, batches, signIn.Task);
-        if (signsOut)
-        {
-            _ = _script.Then(_ =>
-            {
-                _token = Jwt("bob");
-                client.ForgetToken();
-                throw new IOException();
-            });
-        }
-
         _ = _script.Json(200, batches ? Batch : Body);
 
         var write = client.PutAsync("a", new byte[1], null, Cancellation);
-        client.ForgetToken();
+        if (signsOut)
+        {
+            client.ForgetToken();
+        }
+
         signIn.SetResult(_token);
 
         var failure = await Record.ExceptionAsync(() => write);
-        Assert.Equal(signsOut ? typeof(OutcomeUnknownException) : null, failure?.GetType());
-        Assert.Equal($"Bearer {Jwt("ada")}", Assert.Single(_script.Requests).Header("Authorization"));
+        Assert.Equal(signsOut ? "unauthenticated" : null, ((RaftClusterException?)failure)?.Code);
+        Assert.Equal(signsOut ? 0 : 1, _script.Requests.Count);
     }
 
     [Theory]
-    [InlineData(false, false)]
-    [InlineData(false, true)]
-    [InlineData(true, false)]
-    [InlineData(true, true)]
-    public async Task Write_is_retried_with_a_services_rotated_token(bool renews, bool batches)
+    [InlineData(false, false, false)]
+    [InlineData(false, true, false)]
+    [InlineData(true, false, false)]
+    [InlineData(true, true, false)]
+    [InlineData(false, false, true)]
+    [InlineData(false, true, true)]
+    [InlineData(true, false, true)]
+    [InlineData(true, true, true)]
+    public async Task Write_is_resent_with_a_rotated_token_but_no_other_subject(bool renews, bool batches, bool isUser)
     {
         using var client = Open(renews, batches);
-        _token = "old.secret";
+        _token = isUser ? Jwt("ada") : "old.secret";
         _ = _script.Then(_ =>
         {
-            _token = "new.secret";
-            client.ForgetToken();
-            throw new HttpRequestException(HttpRequestError.ConnectionError);
+            _token = isUser ? Jwt("bob") : "new.secret";
+            return Task.FromResult(Script.Response(401, "", "text/plain", []));
         });
-        _ = _script.Json(200, batches ? Batch : Body);
+        // After a batch with a provider's token is rejected, its writes are sent alone.
+        _ = _script.Json(200, batches && renews ? Batch : Body);
 
-        Assert.IsType<PutResult.Written>(await client.PutAsync("a", new byte[1], null, Cancellation));
+        var failure = await Record.ExceptionAsync(() => client.PutAsync("a", new byte[1], null, Cancellation));
 
-        Assert.Equal("Bearer new.secret", _script.Requests[^1].Header("Authorization"));
+        Assert.Equal(isUser ? "unauthenticated" : null, ((RaftClusterException?)failure)?.Code);
+        Assert.Equal($"Bearer {(isUser ? Jwt("ada") : "new.secret")}", _script.Requests[^1].Header("Authorization"));
     }
 
     private static string Jwt(string user) =>
