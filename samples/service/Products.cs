@@ -15,7 +15,7 @@ internal static class Products
             async (string id, string name, CancellationToken aborted) =>
             {
                 // A real service creates its tables in a deployment step.
-                await client.Tables.DefineAsync("products", new TableDefinition(), cancellation: aborted);
+                await client.Tables.EnsureSchemaAsync("products", new TableDefinition(), cancellation: aborted);
                 await products.PutAsync(id, new Product(name, Price: null), cancellation: aborted);
             }
         );

@@ -21,6 +21,20 @@ public partial class TableCatalog
     /// <exception cref="RaftClusterException">
     /// <c>table-conflict</c>: the definition contradicts the table, or an index has failed.
     /// </exception>
+    /// <example>
+    /// <code>
+    /// await client.Tables.EnsureSchemaAsync("users", new TableDefinition
+    /// {
+    ///     Columns =
+    ///     [
+    ///         new Column("name", ColumnType.Text),
+    ///         new Column("email", ColumnType.Text).OrNull(),
+    ///         new Column("logins", ColumnType.Number).WithDefault(0),
+    ///         Column.Time("since").WithDefault("\"now\""),
+    ///     ],
+    /// });
+    /// </code>
+    /// </example>
     public virtual Task<EnsureResult> EnsureSchemaAsync(
         string name,
         TableDefinition definition,

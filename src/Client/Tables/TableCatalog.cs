@@ -5,9 +5,9 @@ namespace RaftCluster.Client;
 
 /// <summary>Creates, changes, lists and drops tables (<c>/v1/tables</c>).</summary>
 /// <remarks>
-/// A service calls <c>EnsureSchemaAsync</c> at each start. The other ways to define a table also create a missing one,
-/// but know no indexes. For an existing table, <c>DefineAsync</c> and <c>EnsureAsync</c> only add, <c>ApplyAsync</c>
-/// also overrides settings, and <c>ReplaceAsync</c> also drops what the definition lacks.
+/// <c>EnsureSchemaAsync</c> adds what a table lacks, and <c>ReplaceAsync</c> replaces its definition. Most programs
+/// need no more. <c>DefineAsync</c>, <c>EnsureAsync</c> and <c>ApplyAsync</c> merge in the client: they read the
+/// definition, add columns and sites, and write it back. They know no indexes, and never bring a dropped column back.
 /// </remarks>
 public partial class TableCatalog
 {
@@ -50,20 +50,6 @@ public partial class TableCatalog
     /// <exception cref="RaftClusterException">
     /// <c>table-conflict</c>: existing rows would not fit, or a column was dropped. The message names the column.
     /// </exception>
-    /// <example>
-    /// <code>
-    /// await client.Tables.DefineAsync("users", new TableDefinition
-    /// {
-    ///     Columns =
-    ///     [
-    ///         new Column("name", ColumnType.Text),
-    ///         new Column("email", ColumnType.Text).OrNull(),
-    ///         new Column("logins", ColumnType.Number).WithDefault(0),
-    ///         Column.Time("since").WithDefault("\"now\""),
-    ///     ],
-    /// });
-    /// </code>
-    /// </example>
     public virtual Task<DefineResult> DefineAsync(
         string name,
         TableDefinition definition,
@@ -117,6 +103,10 @@ public partial class TableCatalog
     /// <see cref="TableDefinition.Leaderless"/> settings that the definition specifies, even if an operator has set
     /// others. <see cref="DefineResult.Defined.Kept"/> lists the settings that still differ.
     /// </summary>
+    /// <remarks>
+    /// The table keeps its homes, and also its quotas if it has columns that the definition lacks. If the definition
+    /// specifies both quorums, the table is sloppy only if the definition says so.
+    /// </remarks>
     /// <param name="name">The table's name.</param>
     /// <param name="definition">Its columns, keys and settings.</param>
     /// <param name="cancellation">Cancels the call.</param>

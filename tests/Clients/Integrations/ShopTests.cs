@@ -26,6 +26,18 @@ public sealed class ShopTests : NodeTests
     }
 
     [Fact]
+    public async Task Replaced_definition_outlasts_the_next_start()
+    {
+        await using var builder = BuildIndexes();
+        await TableExamples.StartAsync(Client);
+
+        Assert.IsType<DefineResult.Defined>(await SchemaExamples.ReplaceAsync(Client));
+        await TableExamples.StartAsync(Client);
+
+        Assert.Equal(1_000_000L, (await Client.Tables.GetAsync("orders", cancellation: Cancellation))!.MaxRows);
+    }
+
+    [Fact]
     public async Task Order_is_paid_once_and_loses_its_reminder()
     {
         await using var builder = BuildIndexes();

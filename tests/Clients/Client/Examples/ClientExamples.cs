@@ -9,10 +9,10 @@ namespace RaftCluster.Tests.Client.Examples;
 /// </summary>
 internal static class ClientExamples
 {
-    internal static async Task DefineAsync(RaftClusterClient client)
+    internal static async Task EnsureSchemaAsync(RaftClusterClient client)
     {
         #region define
-        await client.Tables.DefineAsync("users", new TableDefinition
+        await client.Tables.EnsureSchemaAsync("users", new TableDefinition
         {
             Columns =
             [

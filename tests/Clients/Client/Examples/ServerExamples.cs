@@ -59,7 +59,7 @@ internal static class ServerExamples
         var jwk = JsonWebKeyConverter.ConvertFromRSASecurityKey(new(key.ExportParameters(includePrivateParameters: false)));
         var keys = JsonElement.Parse($$"""{"keys":[{"kty":"RSA","n":"{{jwk.N}}","e":"{{jwk.E}}"}]}""");
         await cluster.Client.Issuers.DefineAsync("app", issuer with { Keys = keys });
-        await cluster.Client.Tables.DefineAsync("notes", new TableDefinition());
+        await cluster.Client.Tables.EnsureSchemaAsync("notes", new TableDefinition());
         using var http = await startServer(cluster); // Your server, with cluster.ConnectionString.
 
         SignIn("ada", "red");
