@@ -121,8 +121,8 @@ public class TableClient
     }
 
     /// <summary>
-    /// Changes the expiry of a row in <c>kv</c> or an unshared table. It sends no value, so it can't resurrect one that was
-    /// deleted or replaced.
+    /// Changes the expiry of a row in <c>kv</c> or an unshared table. It sends no value, so it can't resurrect one that
+    /// was deleted or replaced.
     /// </summary>
     /// <param name="key">The row's key.</param>
     /// <param name="timeToLive">
