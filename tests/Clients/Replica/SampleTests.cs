@@ -51,7 +51,13 @@ public sealed class SampleTests
     public Task RxDB_visits_no_note_that_only_waits() => RunRxDbAsync("backlog.js");
 
     [Fact, Long]
-    public Task RxDB_keeps_users_and_prefixes_apart_and_resumes_a_download() => RunRxDbAsync("sharing.js");
+    public Task RxDB_keeps_prefixes_apart_and_resumes_a_download() => RunRxDbAsync("sharing.js");
+
+    [Fact, Essential]
+    public Task RxDB_sends_no_write_as_another_user() => RunRxDbAsync("users.js");
+
+    [Fact, Essential]
+    public Task RxDB_loses_no_edit_in_a_schema_migration() => RunRxDbAsync("migrations.js");
 
     private static async Task RunRxDbAsync(string script)
     {

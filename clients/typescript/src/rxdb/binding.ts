@@ -1,28 +1,22 @@
 // RxDB pushes each document of a collection to each of its replications. So a collection belongs to one table and
-// prefix, or private rows would reach a shared list, and one user's rows the next user.
-import { addRxPlugin, createRevision, getPrimaryKeyOfInternalDocument, now, type RxCollection } from 'rxdb'
+// prefix, or private rows would reach a shared list. A database belongs to one user, or the next would send her edits.
+import { addRxPlugin, createRevision, getPrimaryKeyOfInternalDocument, now, prepareQuery } from 'rxdb'
+import type { RxCollection } from 'rxdb'
 import { onAbort } from '../calls/time.js'
 import type { Row } from './types.js'
 
-interface Run {
-  rows: string
-  user: string | undefined
-  /** Whether the recorded user stays if this run knows none. */
-  keepsUser?: boolean
-  /** Whether the recorded user also owns the collection for other rows. */
-  singleUser?: boolean
-  /** Is called, and may throw, if these rows were last replicated for another user. */
-  onOtherUser?: () => void
-}
-
 interface Binding {
   rows: string[]
+  /** The issuer and subject. */
   user?: string
   /** The tokens of the latest tabs, each with the rows that it replicates. */
   tabs?: [token: string, rows: string][]
 }
 
 const MAXIMUM_TABS = 100
+
+/** A binding's key is this and the collection's name. */
+const KEY = 'raftcluster:'
 
 const running = new WeakMap<RxCollection<Row>, { rows: string, signal: AbortSignal }[]>()
 
@@ -79,12 +73,8 @@ export async function bindTab(collection: RxCollection<Row>, rows: string, signa
 }
 
 /** Throws if the collection's documents came from other rows in an earlier run. Otherwise it records this run. */
-export async function bindStored(collection: RxCollection<Row>, run: Run, copies: boolean): Promise<void> {
+export async function bindStored(collection: RxCollection<Row>, rows: string, copies: boolean): Promise<void> {
   const stored = await read(collection)
-  const owner = run.singleUser ? stored.binding.user : undefined
-  const { rows } = run
-  let { user = owner } = run
-  if (user !== (owner ?? user)) run.onOtherUser?.()
   let { rows: bound, tabs = [] } = stored.binding
   const { multiInstance, token } = collection.database
   const isRecorded = () => !multiInstance || tabs.some(([tab, its]) => tab === token && bound.includes(its))
@@ -92,14 +82,24 @@ export async function bindStored(collection: RxCollection<Row>, run: Run, copies
     const isEmpty = !await collection.findOne().exec()
     if (bound.length > 0 && !isEmpty && !copies) throw errorOf(collection, bound.join(' and '), rows)
     bound = [...isEmpty && !copies ? [] : bound, rows]
-  } else if (user === stored.binding.user || (user === undefined && run.keepsUser)) {
-    if (isRecorded()) return
-    user = stored.binding.user
-  } else if (user !== undefined && stored.binding.user !== undefined) {
-    run.onOtherUser?.()
+  } else if (isRecorded()) {
+    return
   }
   if (!isRecorded()) tabs = [...tabs.filter(([tab]) => tab !== token).slice(1 - MAXIMUM_TABS), [token, rows]]
-  if (!await stored.replace({ rows: bound, user, tabs })) return bindStored(collection, run, copies)
+  if (!await stored.replace({ ...stored.binding, rows: bound, tabs })) return bindStored(collection, rows, copies)
+}
+
+/**
+ * Throws if the database belongs to another user. Otherwise it records this one.
+ * @param user Undefined for a token that names no user. It passes only in a database that has none.
+ */
+export async function bindUser(collection: RxCollection<Row>, user: string | undefined): Promise<void> {
+  const stored = await read(collection)
+  if (user !== (stored.binding.user ?? await userOfOthers(collection) ?? user)) {
+    throw new Error(`The database ${collection.database.name} belongs to another user. Use one database for each user.`)
+  }
+  if (user === stored.binding.user) return
+  if (!await stored.replace({ ...stored.binding, user })) return bindUser(collection, user)
 }
 
 /** Throws if another tab has found the collection empty, and has bound it to other rows since `bindStored`. */
@@ -127,21 +127,32 @@ export async function otherRows(collection: RxCollection<Row>, rows: string): Pr
   return [...new Set([...started, ...(await read(collection)).binding.rows])].filter(other => other !== rows)
 }
 
-/** Who has last replicated the collection. With `rows`, only if it belongs to those. */
-export async function storedUser(collection: RxCollection<Row>, rows?: string): Promise<string | undefined> {
-  const { binding } = await read(collection)
-  return rows === undefined || binding.rows.includes(rows) ? binding.user : undefined
+export async function storedUser(collection: RxCollection<Row>): Promise<string | undefined> {
+  return (await read(collection)).binding.user ?? userOfOthers(collection)
 }
 
-/** The record is the database's, so it would outlive the collection. */
+/**
+ * Each collection records the database's user, so a database whose collections are removed is free again. In a database
+ * of release 0.8.0 they may have different users, and each keeps its own.
+ */
+async function userOfOthers({ database: { internalStore } }: RxCollection<Row>): Promise<string | undefined> {
+  const query = prepareQuery(internalStore.schema, { selector: { context: 'OTHER' }, sort: [{ id: 'asc' }], skip: 0 })
+  const { documents } = await internalStore.query(query)
+  const bindings = documents.filter(({ key }) => key.startsWith(KEY)).map(({ data }) => data as Binding)
+  return bindings.find(({ user }) => user !== undefined)?.user
+}
+
+/** The record is the database's, so it would outlive the collection. A database that is being removed is closed. */
 async function unbind(collection: RxCollection<Row>): Promise<void> {
+  if (collection.database.closed) return
   const stored = await read(collection)
-  if (stored.binding.rows.length > 0 && !await stored.replace({ rows: [] })) return unbind(collection)
+  const isBound = stored.binding.rows.length > 0 || stored.binding.user !== undefined
+  if (isBound && !await stored.replace({ rows: [] })) return unbind(collection)
 }
 
 /** Returns the record, and a function that replaces it unless another has done so first. */
 async function read({ database: { internalStore, token }, name }: RxCollection<Row>) {
-  const key = `raftcluster:${name}`
+  const key = KEY + name
   const id = getPrimaryKeyOfInternalDocument(key, 'OTHER')
   const [previous] = await internalStore.findDocumentsById([id], true)
   async function replace(data: Binding): Promise<boolean> {

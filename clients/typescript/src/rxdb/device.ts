@@ -2,7 +2,7 @@ import type { RxCollection } from 'rxdb'
 import type { RxReplicationState } from 'rxdb/plugins/replication'
 import type { Remote } from './remote.js'
 import type { State, Store } from './store.js'
-import type { Checkpoint, Doc, Note, Refusal, Row } from './types.js'
+import type { Checkpoint, Doc, Migrated, Note, Refusal, Row } from './types.js'
 
 /** What the pulling and the pushing half of one replication share. */
 export interface Device {
@@ -15,14 +15,19 @@ export interface Device {
   resync(): void
   /** Loads what the adapter has stored. It fails if the collection belongs to other rows. */
   load(): Promise<void>
+  /** What schema migrations have done to a document, given RxDB's record of its row. */
+  migrated(id: string, assumed?: Row): Migrated | undefined
   onRefused(refusal: Refusal, doc: Doc): unknown
 }
 
 export const idOf = ({ collection }: Device, doc: Row) => doc[collection.schema.primaryPath] as string
 
-export function rowOf({ collection }: Device, doc: Row | undefined): Row | null {
+export function rowOf({ collection }: Pick<Device, 'collection'>, doc: Row | undefined): Row | null {
   if (!doc || doc._deleted) return null
   const { [collection.schema.primaryPath]: id, _deleted, ...row } = doc
+
+  // A migration adds this member also where the schema has no attachments.
+  if (!collection.schema.jsonSchema.attachments) delete row._attachments
   return row
 }
 

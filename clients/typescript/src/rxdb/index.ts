@@ -8,8 +8,9 @@ import { Owner } from '../calls/owner.js'
 import { sleep, within } from '../calls/time.js'
 import type { RaftCluster } from '../client.js'
 import { hasCode } from '../errors.js'
-import { bindRunning, bindStored, bindTab, checkStored, otherRows, storedUser, wasLast } from './binding.js'
-import { type Device, rowOf } from './device.js'
+import { bindRunning, bindStored, bindTab, bindUser, checkStored, otherRows, storedUser, wasLast } from './binding.js'
+import { type Device, idOf, rowOf } from './device.js'
+import { Migrations } from './migrations.js'
 import { Puller } from './puller.js'
 import { Pusher } from './pusher.js'
 import { Remote } from './remote.js'
@@ -31,7 +32,7 @@ export interface RaftClusterReplicationOptions<T> extends Partial<RxOptions<T>> 
   readOnly?: boolean
   /** Allows a collection that has another table or prefix too. All its documents are then copied to this one. */
   copyDocuments?: boolean
-  /** Ties the collection to its first user's JWT subject. Another user can then neither replicate nor change it. */
+  /** It has no effect: a database always belongs to its first user. */
   singleUser?: boolean
   /** Receives each document whose change the cluster did not take as it was. The default logs a warning. */
   onRefused?: (refusal: Refusal, doc: WithDeleted<T>) => unknown
@@ -44,6 +45,11 @@ export interface RaftClusterReplication<T> extends RxReplicationState<T, Checkpo
   retry(id: string): Promise<void>
   /** Abandons a refused document. The device then shows the cluster's row. */
   discard(id: string): Promise<void>
+}
+
+interface SignIn {
+  token: string | undefined
+  user: string | undefined
 }
 
 const OPTIONS: Checks<RaftClusterReplicationOptions<Row>> = {
@@ -77,20 +83,21 @@ function untilDone(work: () => Promise<void>): () => Promise<void> {
   })
 }
 
+/** Who is signed in. There is nothing if the client can't get a token. */
+async function signInOf(owner: Owner): Promise<SignIn | undefined> {
+  return owner.token().then(token => ({ token, user: owner.user }), () => undefined)
+}
+
 /** Replicates an RxDB collection with the rows of a table. */
 export function replicateRaftCluster<T>(options: RaftClusterReplicationOptions<T>): RaftClusterReplication<T> {
-  const known = optionsFrom(options, OPTIONS, 'replicateRaftCluster')
-
-  // A later RxDB may have more options, so it gets the unknown ones too.
-  const all = { ...options, ...known } as unknown as RaftClusterReplicationOptions<Row>
-
   // The adapter treats every document as a JSON object. Only the caller knows its type.
-  return replicate(all) as unknown as RaftClusterReplication<T>
+  const checked = optionsFrom(options as unknown as RaftClusterReplicationOptions<Row>, OPTIONS, 'replicateRaftCluster')
+  return replicate(checked) as unknown as RaftClusterReplication<T>
 }
 
 function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterReplication<Row> {
   const { client, collection, table, prefix = '', onRefused = warn, ...rest } = options
-  const { readOnly = false, copyDocuments = false, singleUser = false, ...rxOptions } = rest
+  const { readOnly = false, copyDocuments = false, singleUser, ...rxOptions } = rest
   if (readOnly && copyDocuments) throw new RangeError('readOnly copies no documents. Use a collection of its own.')
   const rows = `${table}/${prefix}`
   const end = new AbortController()
@@ -100,9 +107,12 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
   // The first request may come much later, as in a tab that does not lead.
   const { tokens } = client.dispatcher
   const starter = new Owner(tokens)
-  const hasStarter = starter.token().then(() => true, () => false)
+  const started = signInOf(starter)
+  const claimStarter = untilDone(async () => claim(await started))
+  let search: { signOuts: number, result: Promise<[SignIn | undefined, unknown]> } | undefined
   const claimRows = untilDone(() => bindTab(collection, rows, end.signal, copyDocuments))
   const bindOnce = untilDone(bind)
+  const loadStores = untilDone(() => notes.load().then(() => migrations.load()))
   const stream$ = new Subject<'RESYNC'>()
   const notes = new Store<Note>('n', () => device.state(), note => !note.refusal)
   const device: Device = {
@@ -113,8 +123,9 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
     async load() {
       await bindOnce()
       await checkRows()
-      await notes.load()
+      await loadStores()
     },
+    migrated: (id, assumed) => migrations.of(id, assumed),
     replication: () => replication,
     resync: () => stream$.next('RESYNC'),
     state() {
@@ -122,6 +133,7 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
       return replication.internalReplicationState
     },
   }
+  const migrations = new Migrations(device)
   const pusher = new Pusher(device, readOnly)
   const puller = new Puller(device, pusher)
 
@@ -137,28 +149,24 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
   replication.canceled$.subscribe(isCanceled => {
     if (isCanceled) end.abort()
   })
+  replication.received$.subscribe(doc => migrations.forget(idOf(device, doc)))
   if (options.live !== false) void Promise.all([puller.watch(end.signal), retryWaiting()])
 
-  // A tab that does not lead never loads, but the leading tab would send its documents to other rows.
-  claimRows().catch((failure: unknown) => replication.subjects.error.next(
-    newRxError('RC_PULL', { errors: [errorToPlainJson(failure as Error)], direction: 'pull' }),
-  ))
+  // A tab that does not lead never loads, but the leading tab would send its documents, to its rows and as its user.
+  for (const claimed of [claimRows(), claimStarter()]) {
+    claimed.catch((failure: unknown) => replication.subjects.error.next(
+      newRxError('RC_PULL', { errors: [errorToPlainJson(failure as Error)], direction: 'pull' }),
+    ))
+  }
 
   // This check comes first, so that another user binds no rows. It outlasts a cancel, as at a sign-out, because the
   // next replication would send what is written meanwhile.
-  if (singleUser) beforeWrite(claimUser, () => !end.signal.aborted || wasLast(collection, end.signal))
+  beforeWrite(claimWriter, () => !end.signal.aborted || wasLast(collection, end.signal))
   if (collection.database.multiInstance) {
     // Nor may it write while the stored documents belong to other rows, whose replication would send them later.
-    const claimStored = untilDone(async () => {
-      await claimRows()
-      await bindStored(collection, { rows, user: undefined, keepsUser: true, singleUser }, copyDocuments)
-    })
+    const claimStored = untilDone(() => claimRows().then(() => bindStored(collection, rows, copyDocuments)))
     beforeWrite(() => claimStored().then(checkRows))
   }
-
-  // Whichever tab replicates a local write sends it as its own user.
-  let hasWarned = false
-  if (!singleUser && collection.database.multiInstance) beforeWrite(compareUser)
 
   /** The documents of a bulk write share one run of the check. */
   function beforeWrite(check: () => Promise<void>, applies = () => !end.signal.aborted) {
@@ -173,28 +181,24 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
     if (collection.database.multiInstance && !copyDocuments) await checkStored(collection, rows)
   }
 
-  async function claimUser() {
-    const writer = new Owner(tokens)
-    await within(writer.token().catch(() => undefined), USER_TIMEOUT)
-    const user = writer.user ?? starter.user
-    if (user === undefined) return
-    const hasEnded = end.signal.aborted
-    const owner = hasEnded ? await storedUser(collection) : undefined
-    if (user !== (owner ?? starter.user ?? user)) onOtherUser()
-    if (!hasEnded) await bindStored(collection, { rows, user, singleUser, onOtherUser }, copyDocuments)
+  /** A client without a token acts as nobody, and so as no other user. */
+  async function claim(signIn: SignIn | undefined) {
+    if (signIn?.token !== undefined && !collection.closed) await bindUser(collection, signIn.user)
   }
 
-  async function compareUser() {
-    const { user } = starter
-    if (user !== undefined && !hasWarned && user !== (await storedUser(collection, rows) ?? user)) onOtherUser()
+  /** A write while nobody is signed in counts as one of the user who began the replication. */
+  async function claimWriter() {
+    const [writer] = await (search?.signOuts === tokens.signOuts ? search : findWriter()).result
+    if (writer) await claim(writer)
+    else if (starter.user !== undefined) await claim(await started)
   }
 
-  function onOtherUser() {
-    const message = `The collection ${collection.name} belongs to another user, so one user's changes could be sent `
-      + 'as the other\'s. Use one database for each user.'
-    if (singleUser) throw new Error(message)
-    if (!hasWarned) console.warn(message)
-    hasWarned = true
+  /** Writes share the result until the token callback returns, so one that hangs offline delays only the first. */
+  function findWriter() {
+    const signIn = signInOf(new Owner(tokens)).finally(() => search = undefined)
+    const hasClaimed = claimStarter().catch(() => undefined)
+    const result = Promise.all([within(signIn, USER_TIMEOUT), within(hasClaimed, USER_TIMEOUT)])
+    return search = { signOuts: tokens.signOuts, result }
   }
 
   /** A discard changes the document, and a replication that copies it would then change or delete its own row. */
@@ -215,14 +219,15 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
 
   async function bind() {
     await claimRows()
-    const owner = await hasStarter ? starter : await findAbsentOwner()
-    await bindStored(collection, { rows, user: owner.user, singleUser, onOtherUser }, copyDocuments)
+    const owner = await started ? starter : await findAbsentOwner()
+    await (owner.user === undefined ? claim(await signInOf(owner)) : bindUser(collection, owner.user))
+    await bindStored(collection, rows, copyDocuments)
     remote.owner = owner
   }
 
-  /** Nobody was signed in at the start. So it is the user of the last run, or else the first who may read the rows. */
+  /** Nobody was signed in at the start. So it is the database's user, or else the first who may read the rows. */
   async function findAbsentOwner() {
-    const owner = new Owner(tokens, await storedUser(collection, singleUser ? undefined : rows))
+    const owner = new Owner(tokens, await storedUser(collection))
     if (owner.user === undefined) await remote.checkAccess(owner)
     return owner
   }
@@ -239,15 +244,15 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
   const channel = JSON.stringify([database.name, collection.name, replication.replicationIdentifier])
   const tabs = new Tabs(database.multiInstance ? channel : undefined, {
     async refused() {
-      await notes.load()
+      await loadStores()
       return notes.entries().flatMap(([, { refusal, doc }]) => refusal ? [{ refusal, doc }] : [])
     },
     async retry(id: string) {
-      await notes.load()
+      await loadStores()
       if (notes.get(id)?.refusal) await pusher.retry([id])
     },
     async discard(id: string) {
-      await notes.load()
+      await loadStores()
       const note = notes.get(id)
       if (!note?.refusal) return
       if (readOnly) await checkNoOtherHasSaved(id, note)

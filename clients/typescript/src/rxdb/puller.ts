@@ -2,6 +2,7 @@ import { deepEqual, getAssumedMasterState } from 'rxdb'
 import { sleep, within } from '../calls/time.js'
 import { type Device, docOf, idOf, rowOf } from './device.js'
 import type { Pusher } from './pusher.js'
+import { restore } from './rebase.js'
 import type { Checkpoint, Doc, Note, Row } from './types.js'
 
 /** How many pushed documents one pull reads back. */
@@ -171,7 +172,9 @@ export class Puller {
     for (const [id, { row, isGone }] of rows) {
       const doc = synced[id]?.docData
       if (!doc || device.notes.get(id)?.refusal) continue
-      if (deepEqual(rowOf(device, doc), rowOf(device, docOf(device, id, row, isGone)))) continue
+      const [shown, migrated] = [rowOf(device, doc), device.migrated(id)]
+      const stored = rowOf(device, docOf(device, id, row, isGone))
+      if (deepEqual(shown, stored) || (shown && migrated && deepEqual(restore(shown, migrated), stored))) continue
       const detail = 'the cluster was restored, and has another version of this document or none'
       await device.onRefused({ code: 'out-of-step', ...device.remote.locate(id), columns: [], detail }, doc)
     }

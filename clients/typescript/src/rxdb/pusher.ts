@@ -97,8 +97,8 @@ export class Pusher {
         const note = notes.get(id)
         return note?.refusal ? [{ id, note }] : []
       })
-      const refusals = await this.#write(drafts.map(({ id, note }) =>
-        ({ id, base: note.base ?? null, value: rowOf(device, note.doc), isInDoubt: isAutomatic && note.isInDoubt })))
+      const refusals = await this.#write(drafts.map(({ id, note: { base = null, doc, isInDoubt } }) =>
+        ({ id, base, value: rowOf(device, doc), isInDoubt: isAutomatic && isInDoubt, migrated: device.migrated(id) })))
       const results = drafts.map(({ id, note }) => ({ id, note, refusal: withoutRow(refusals.get(id)) }))
         .filter(({ note, refusal }) => !isAutomatic || refusal?.code !== note.refusal?.code)
       for (const { id, note, refusal } of results) {
@@ -141,9 +141,10 @@ export class Pusher {
       const note = notes.get(id)
       const isUnnoted = note?.isSent && deepEqual(note.assumed, assumed)
       const base = note?.refusal || isUnnoted ? note.base ?? null : assumed
-      return { id, doc, assumed, base, value: rowOf(device, doc), isInDoubt: isUnnoted && note.isInDoubt }
+      const migrated = device.migrated(id, assumedMasterState)
+      return { id, doc, assumed, base, value: rowOf(device, doc), isInDoubt: isUnnoted && note.isInDoubt, migrated }
     })
-    for (const { id, value, ...note } of changes) notes.set(id, { ...note, isSent: true })
+    for (const { id, value, migrated, ...note } of changes) notes.set(id, { ...note, isSent: true })
     await notes.save()
     if (device.replication().isStopped()) return []
     return [...await this.#write(changes)].flatMap(([id, refusal]) => {

@@ -34,6 +34,8 @@ export interface Definition {
   tag: string | null
   /** The columns that have a merge rule. */
   merging: Schemas['Column'][]
+  /** Whether the table declares no columns, so that a row may have any field. */
+  isSchemaless: boolean
   /** For a table that sites share, the session token of the read. */
   session?: string
 }
@@ -187,10 +189,10 @@ export class Remote {
       const { columns = [], sites } = jsonOf(reply, call) as Schemas['Definition']
       const merging = columns.filter(({ merge }) => merge === 'sum' || merge === 'set' || merge === 'map')
       const session = sites?.length ? reply.headers.get('Raft-Session') ?? undefined : undefined
-      return this.definition = { tag: reply.headers.get('ETag'), merging, session }
+      return this.definition = { tag: reply.headers.get('ETag'), merging, isSchemaless: !columns.length, session }
     } catch (error) {
       if (!hasCode(error, 'table-absent')) throw error
-      return this.definition = { tag: 'absent', merging: [] }
+      return this.definition = { tag: 'absent', merging: [], isSchemaless: false }
     }
   }
 

@@ -3,7 +3,15 @@ import type { RxStorageReplicationMeta } from 'rxdb'
 import type { Row } from './types.js'
 
 export type State = RxStorageInstanceReplicationState<Row>
+export type MetaInstance = State['input']['metaInstance']
 type Stored = RxDocumentData<RxStorageReplicationMeta<Row, unknown>>
+
+/** What a store needs of a replication's state. */
+interface Place {
+  input: { metaInstance: MetaInstance }
+  events: { canceled: { getValue(): boolean } }
+  checkpointKey: Promise<string>
+}
 
 interface Page<T> {
   at: number
@@ -23,7 +31,7 @@ export class Store<T> {
   readonly #changed = new Set<Page<T>>()
   readonly #due = new Set<string>()
   readonly #letter: string
-  readonly #stateOf: () => State
+  readonly #stateOf: () => Place
   readonly #isDue: (value: T) => boolean
   #pageCount = 0
   #loading: Promise<void> | undefined
@@ -33,7 +41,7 @@ export class Store<T> {
    * @param letter Tells the stores of one replication apart.
    * @param isDue Selects the values for `firstDue`.
    */
-  constructor(letter: string, stateOf: () => State, isDue: (value: T) => boolean = () => false) {
+  constructor(letter: string, stateOf: () => Place, isDue: (value: T) => boolean = () => false) {
     this.#letter = letter
     this.#stateOf = stateOf
     this.#isDue = isDue

@@ -25,6 +25,22 @@ export interface Write {
   isInDoubt?: boolean
   /** Members of the base as the cluster's JSON text, where the document can't show them exactly. */
   exact?: Map<string, string>
+  /** It is set if a schema migration has changed the base and the value. */
+  migrated?: Migrated
+}
+
+/** A field that the device shows otherwise than the cluster had it. An absent value is a field that one lacks. */
+export interface Difference {
+  name: string
+  stored?: unknown
+  shown?: unknown
+}
+
+/** What schema migrations have done to a document since the cluster sent or accepted it. */
+export interface Migrated {
+  differences: Difference[]
+  /** The adapter has missed a migration, which may have added any field that the cluster's row lacks. */
+  isPartial?: boolean
 }
 
 /** What RxDB does not know of a pushed document, until a pull has brought its merged row. */

@@ -2,9 +2,14 @@ import { deepEqual } from 'rxdb'
 import { checkJson } from '../arguments/values.js'
 import { membersOf } from '../json.js'
 import type { Schemas } from '../schemas.js'
+import { rebase } from './rebase.js'
 import type { Remote } from './remote.js'
 import type { Refusals, Row, Write } from './types.js'
 import type { Uploads } from './uploads.js'
+
+interface Found {
+  row: Row | null
+}
 
 /** Turns changed documents into uploads, and sorts out the conflicts that are none. */
 export class Writer {
@@ -20,8 +25,9 @@ export class Writer {
     this.#isReadOnly = isReadOnly
   }
 
-  async write(changes: Write[]): Promise<Refusals> {
+  async write(edits: Write[]): Promise<Refusals> {
     const remote = this.#remote
+    const changes = await Promise.all(edits.map(edit => this.#rebase(edit, () => remote.read(edit.id))))
     const refusals = await this.#upload(changes.filter(({ base, value, isInDoubt }) =>
       !isInDoubt && !deepEqual(base, value)))
 
@@ -33,18 +39,21 @@ export class Writer {
     }
 
     const again: Write[] = []
-    await Promise.all(changes.map(async change => {
-      const { id, base } = change
-      const refusal = refusals.get(id)
+    await Promise.all(edits.map(async edit => {
+      const refusal = refusals.get(edit.id)
       if (refusal?.code !== 'conflict') return
-      const { row, text } = await remote.read(id)
-      const { columns } = refusal
+      const { row, text } = await remote.read(edit.id)
       refusal.row = row
-      if (!row || !base || columns.length === 0) return
+      if (!row || !edit.base || refusal.columns.length === 0) return
 
-      // A document hides two members of its row, and rounds numbers beyond 2^53. Neither is another's change.
-      const isSame = (name: string) => name === this.#primary || name === '_deleted' || deepEqual(row[name], base[name])
-      if (!columns.every(isSame)) return
+      // Another writer may just have set a field that only a migration had added.
+      const change = await this.#rebase(edit, () => ({ row }))
+      const { base, value } = change
+      const columns = refusal.columns.filter(name => !value || !deepEqual(value[name], base?.[name]))
+
+      // A document hides some members of its row, and rounds numbers beyond 2^53. Neither is another's change.
+      const hidden = [this.#primary, '_deleted', '_attachments']
+      if (!columns.every(name => hidden.includes(name) || deepEqual(row[name], base?.[name]))) return
       again.push({ ...change, exact: new Map([...membersOf(text)].filter(([name]) => columns.includes(name))) })
     }))
     const left = await this.#upload(again)
@@ -54,6 +63,14 @@ export class Writer {
       else refusals.delete(id)
     }
     return refusals
+  }
+
+  async #rebase(edit: Write, read: () => Found | Promise<Found>): Promise<Write> {
+    const { base, value, migrated } = edit
+    const isNeeded = migrated && (migrated.differences.length > 0 || migrated.isPartial)
+    if (!isNeeded || !base || this.#isReadOnly || deepEqual(base, value)) return edit
+    const { isSchemaless } = this.#remote.definition ?? await this.#remote.readDefinition()
+    return { ...edit, ...rebase(base, value, migrated, (await read()).row, isSchemaless) }
   }
 
   /**

@@ -1,16 +1,15 @@
-// node sharing.js URL-OF-A-NODE: users, tabs and replications that share a collection, and a download that breaks.
+// node sharing.js URL-OF-A-NODE: tabs and replications that share a collection, and a download that breaks.
 import assert from 'node:assert/strict'
 import { RaftCluster } from 'raftcluster'
 import { replicateRaftCluster } from 'raftcluster/rxdb'
 import { createRxDatabase } from 'rxdb'
 import { getRxStorageMemory } from 'rxdb/plugins/storage-memory'
+import { errorOf, until } from './common.js'
 
 const nodes = process.argv[2]
 const schema = { version: 0, primaryKey: 'id', type: 'object', properties: { id: { type: 'string', maxLength: 100 } } }
 const admin = new RaftCluster({ nodes })
 const rows = admin.table('t')
-const warnings = []
-console.warn = message => /another user/.test(message) && warnings.push(message)
 const headers = { 'Content-Type': 'application/json' }
 assert.ok((await fetch(`${nodes}/v1/tables/t`, { method: 'PUT', headers, body: '{}' })).ok)
 
@@ -33,69 +32,6 @@ const replicate = (collection, prefix, options) => replicateRaftCluster({
   onRefused() {},
   ...options,
 })
-
-const clientOf = user => new RaftCluster({
-  nodes,
-  currentToken: () => `h.${btoa(JSON.stringify({ sub: user() }))}.s`,
-  fetch(target, init) {
-    init.headers.delete('Authorization')
-    return fetch(target, init)
-  },
-})
-
-const errorOf = ({ error$ }) =>
-  new Promise(resolve => error$.subscribe(error => resolve(error.parameters.errors[0].message)))
-
-async function until(isMet) {
-  for (const begun = Date.now(); !await isMet();) {
-    assert.ok(Date.now() - begun < 120_000, `${isMet}`)
-    await new Promise(resolve => setTimeout(resolve, 20))
-  }
-}
-
-// Bob writes neither in Ada's tab nor in his own, and does not send what she has left.
-{
-  const [first, second] = [await openTab('users'), await openTab('users')]
-  let user = 'ada'
-  const [ofAda, ofBob] = [() => user, () => 'bob'].map(current => ({ client: clientOf(current), singleUser: true }))
-  const ada = replicate(first, 'team/', { ...ofAda, autoStart: false })
-  await first.insert({ id: 'a' })
-  const bob = replicate(second, 'team/', { ...ofBob, autoStart: false })
-  user = 'bob'
-  for (const tab of [first, second]) await assert.rejects(tab.insert({ id: 'b' }), /another user/)
-  const failed = errorOf(bob)
-  await bob.start()
-  assert.match(await failed, /another user/)
-  await bob.cancel()
-  assert.equal(await rows.get('team/a'), undefined)
-  user = 'ada'
-  await ada.start()
-  await until(() => rows.get('team/a'))
-
-  // Without the option he may, and the adapter warns once.
-  replicate(second, 'team/', { client: ofBob.client, autoStart: false })
-  await ofBob.client.token()
-  for (const id of 'bc') await second.insert({ id })
-  assert.equal(warnings.length, 1)
-}
-
-// The collection stays Ada's after a cancel, and under another prefix, even if it is empty.
-for (const copyDocuments of [false, true]) {
-  const todos = await openTab(`owned-${copyDocuments}`)
-  let user = 'ada'
-  const options = { client: clientOf(() => user), singleUser: true, copyDocuments }
-  const ada = replicate(todos, 'ada/', options)
-  await ada.awaitInSync()
-  await ada.cancel()
-  user = 'bob'
-  await assert.rejects(todos.insert({ id: 'b' }), /another user/)
-  const bob = replicate(todos, 'bob/', options)
-  assert.match(await errorOf(bob), /another user/)
-  await assert.rejects(todos.insert({ id: 'b' }), /another user/)
-  await bob.cancel()
-  user = 'ada'
-  await todos.insert({ id: 'a' })
-}
 
 // A tab stops when another has bound the empty collection to its own prefix.
 {
