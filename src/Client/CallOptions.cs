@@ -132,12 +132,6 @@ public sealed record WriteOptions
     /// </summary>
     public bool IsImport { get; init; }
 
-    /// <summary>
-    /// For a typed <c>UpdateAsync</c> or <c>TryUpdateAsync</c>: whether to throw instead of replacing a list element
-    /// that has JSON fields which its type lacks. The exception is <see cref="InvalidOperationException"/>.
-    /// </summary>
-    public bool ProtectUnknownFields { get; init; }
-
     /// <summary>The session that the write belongs to; null for the client's own.</summary>
     public ClientSession? Session { get; init; }
 

@@ -61,38 +61,7 @@ public sealed record Row(
     /// <exception cref="JsonException">
     /// The value is not valid JSON for the type, or the type spells all of its names in another way.
     /// </exception>
-    public T As<T>(JsonTypeInfo<T> type)
-    {
-        try
-        {
-            var value = TypedJson.Read(Value.Span, type) ?? throw new JsonException("The row is JSON null.");
-            Spelling.Check(Value.Span, type);
-            return value;
-        }
-        catch (JsonException error)
-        {
-            throw new JsonException(WithKey(error), error.Path, error.LineNumber, error.BytePositionInLine, error);
-        }
-        catch (NotSupportedException error)
-        {
-            throw new NotSupportedException(WithKey(error), error);
-        }
-
-        string WithKey(Exception error) => $"{error.Message} The row's key is '{Key}'.";
-    }
-
-    internal Row<T> Typed<T>(JsonTypeInfo<T> type)
-    {
-        var value = As(type);
-        return new(Key, value, Revision, Version, Created)
-        {
-            Baseline = new(new RowBaseline<T>(value, Value)),
-            Lease = Lease,
-            TimeLeft = TimeLeft,
-            Context = Context,
-            Conflicts = Conflicts,
-        };
-    }
+    public T As<T>(JsonTypeInfo<T> type) => new RowMapper<T>(type).Read(Value.Span, Key);
 }
 
 /// <summary>A row whose value was read as <typeparamref name="T"/>.</summary>
@@ -105,9 +74,6 @@ public sealed record Row(
 /// </param>
 public sealed record Row<T>(string Key, T Value, long Revision, long Version, long? Created)
 {
-    /// <summary>It has no value in a row that the application has created.</summary>
-    internal Uncompared<RowBaseline<T>> Baseline { get; init; }
-
     /// <summary>The lease that the row is attached to; null for none.</summary>
     public long? Lease { get; init; }
 

@@ -43,8 +43,15 @@ public sealed class ReplicaChange
     /// </summary>
     internal WrittenColumns? Earlier { get; init; }
 
-    /// <summary>Whether it is a patch that changes no column.</summary>
-    internal bool IsEmpty => Base is not null && Value is not null && Base.AsSpan().SequenceEqual(Value);
+    /// <summary>How a patch relates to the object that was read; null for other changes, and after rebasing.</summary>
+    internal WrittenColumns.Edit? Edit { get; init; }
+
+    /// <summary>
+    /// Whether it is a patch that changes no column. One that follows another from the same read may undo that, which
+    /// only rebasing shows.
+    /// </summary>
+    internal bool IsEmpty =>
+        Edit is not { Number: > 1 } && Base is not null && Value is not null && Base.AsSpan().SequenceEqual(Value);
 
     /// <summary>Rejects a key that no row can have.</summary>
     internal static string Checked(string key)

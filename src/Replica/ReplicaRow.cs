@@ -30,7 +30,7 @@ public sealed class ReplicaRow<T>
     /// The columns that the app has already written with this row as the base, so that a further write does not
     /// conflict with them.
     /// </summary>
-    internal WrittenColumns Written => LazyInitializer.EnsureInitialized(ref _written);
+    internal WrittenColumns Written => LazyInitializer.EnsureInitialized(ref _written, () => new(Json));
 
     /// <summary>All columns, also those that the app's type does not know.</summary>
     internal byte[] Json { get; }

@@ -61,6 +61,13 @@ internal sealed class RowJson
         return bytes.WrittenSpan.ToArray();
     }
 
+    /// <summary>Reads an object as this library writes it: without indentation, or escapes of letters.</summary>
+    public static RowJson Respelled(byte[] json)
+    {
+        using var parsed = Parse(json);
+        return new RowJson(Write(parsed.RootElement.WriteTo));
+    }
+
     /// <summary>The columns whose bytes differ from those in another row, or that only one of the two has.</summary>
     public List<string> Differences(RowJson other) =>
         [

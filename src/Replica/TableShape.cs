@@ -68,6 +68,9 @@ internal sealed class TableShape
     /// <summary>Whether the cluster combines concurrent changes of a column, as for a sum or a set.</summary>
     public bool IsMerged(string column) => _columns?.GetValueOrDefault(column)?.Merge is not null;
 
+    /// <summary>Whether the table has a column, and does not allow this value in it.</summary>
+    public bool Forbids(string column, byte[]? json) => _columns?.GetValueOrDefault(column)?.Accepts(json) == false;
+
     /// <summary>Whether a column is a sum, or may be one in a table that the device has not seen yet.</summary>
     public bool MayBeSum(string column) => Text is Absent || _columns?.GetValueOrDefault(column)?.Merge is "sum";
 

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
@@ -23,9 +22,6 @@ internal sealed partial class ClientTelemetry
     private readonly Histogram<double> _duration;
     private readonly Counter<long> _retries;
     private readonly Counter<long> _leaderChanges;
-    private readonly Counter<long> _lossyWrites;
-    private readonly ConcurrentDictionary<(string Table, Type Type), bool> _patchedInPlace = new();
-    private readonly ConcurrentDictionary<(string Table, Type Type, string Column), bool> _replaced = new();
     private KnownLeader? _knownLeader;
 
     internal ClientTelemetry(RaftClusterOptions options)
@@ -46,15 +42,7 @@ internal sealed partial class ClientTelemetry
             "{change}",
             "How often responses reported a change of leader."
         );
-        _lossyWrites = meter.CreateCounter<long>(
-            "raftcluster.client.lossy_writes",
-            "{write}",
-            "Attempts of typed writes that erase unknown fields, lose an omitted value, or may overwrite other changes."
-        );
     }
-
-    /// <summary>Whether a logger or a metric's listener would learn of a lossy write.</summary>
-    internal bool ReportsLossyWrites => _lossyWrites.Enabled || _log.IsEnabled(LogLevel.Warning);
 
     /// <summary>OpenTelemetry's database attributes of a call.</summary>
     internal static TagList Tags(Call call)
@@ -155,34 +143,6 @@ internal sealed partial class ClientTelemetry
 
     internal void WarnOfAbsentTable(string table) => LogAbsentTable(_log, table);
 
-    internal void WarnOfErasedFields(string table, Type type)
-    {
-        CountLossyWrite(table);
-        LogErasedFields(_log, table, type.Name);
-    }
-
-    /// <summary>Warns only once, because the client can't tell which of these patches overwrite anything.</summary>
-    internal void WarnOfPatchInPlace(string table, Type type)
-    {
-        CountLossyWrite(table);
-        if (_patchedInPlace.TryAdd((table, type), true))
-        {
-            LogPatchInPlace(_log, table, type.Name);
-        }
-    }
-
-    /// <summary>Warns only once for each column, because the program may want its default.</summary>
-    internal void WarnOfReplacedValues(string table, Type type, List<string> columns)
-    {
-        CountLossyWrite(table);
-        foreach (var column in columns.Where(column => _replaced.TryAdd((table, type, column), true)))
-        {
-            LogReplacedByDefault(_log, type.Name, column, table);
-        }
-    }
-
-    private void CountLossyWrite(string table) => _lossyWrites.Add(1, new TagList { { "db.collection.name", table } });
-
     private static string NameOf(Call call) => call.Name.Length > 0 ? call.Name : "cluster";
 
     [LoggerMessage(
@@ -208,34 +168,6 @@ internal sealed partial class ClientTelemetry
         EventName = "AbsentTable"
     )]
     private static partial void LogAbsentTable(ILogger log, string table);
-
-    [LoggerMessage(
-        21,
-        LogLevel.Warning,
-        "A write to the table {Table} replaces an element of a collection, and erases JSON fields that the type {Type} "
-            + "lacks. To keep them, use PatchAsync with Set",
-        EventName = "ErasedFields"
-    )]
-    private static partial void LogErasedFields(ILogger log, string table, string type);
-
-    [LoggerMessage(
-        22,
-        LogLevel.Warning,
-        "PatchAsync(row, row.Value) can't tell what has changed in the {Type} of the table {Table}. It may overwrite "
-            + "other clients' changes, or keep removed dictionary entries. Use PatchAsync with Set",
-        EventName = "PatchInPlace"
-    )]
-    private static partial void LogPatchInPlace(ILogger log, string table, string type);
-
-    [LoggerMessage(
-        23,
-        LogLevel.Warning,
-        "A write of the type {Type} omitted its null, false or 0 for the column {Column} of the table {Table}, so the "
-            + "column's default was stored instead. To store the value, mark the property "
-            + "[JsonIgnore(Condition = JsonIgnoreCondition.Never)]. A null also needs a nullable column",
-        EventName = "ReplacedByDefault"
-    )]
-    private static partial void LogReplacedByDefault(ILogger log, string type, string column, string table);
 
     private sealed record KnownLeader(string Leader, long Term);
 }

@@ -15,7 +15,6 @@ internal sealed class ClusterConnection
         Survey = Balancer is null ? null : new ReadSurvey(options, Balancer);
         Selector = new EndpointSelector(options.Endpoints, options.FollowLeader, Monitor, Addresses, Balancer);
         Telemetry = new ClientTelemetry(options);
-        Defaults = new DefaultWarnings(Telemetry, options.Time);
         RenewalTime = options.Time == TimeProvider.System ? new RenewalThreads() : options.Time;
     }
 
@@ -33,8 +32,6 @@ internal sealed class ClusterConnection
     internal ReadSurvey? Survey { get; }
 
     internal ClientTelemetry Telemetry { get; }
-
-    internal DefaultWarnings Defaults { get; }
 
     internal TimeProvider RenewalTime { get; }
 }

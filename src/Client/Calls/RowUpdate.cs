@@ -1,6 +1,3 @@
-using System.Text.Json;
-using System.Text.Json.Nodes;
-using System.Text.Json.Serialization.Metadata;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Client;
@@ -98,35 +95,6 @@ internal static class RowUpdate
         };
 
     /// <summary>
-    /// Resolves a conflict by merging its versions into one row. Columns that the type lacks come from the version that
-    /// equals the result, or else from the first. There are no versions if all of them were deletes.
-    /// </summary>
-    internal static byte[] Merged<T>(
-        List<JsonElement> versions,
-        Func<IReadOnlyList<T>, T> merge,
-        JsonTypeInfo<T> type,
-        Action<string> onLoss
-    )
-    {
-        var values = versions.ConvertAll(version => version.Deserialize(type)!);
-        var before = values.ConvertAll(value => Columns(value, type));
-        var merged = merge(values);
-        var after = ReadBack.Checked(Columns(merged, type), merged, type);
-        var baseVersion = Math.Max(0, before.FindIndex(one => JsonNode.DeepEquals(one, after)));
-        return MergePatch.Bytes(
-            versions.Count == 0
-                ? after
-                : RowOverlay.Apply(
-                    JsonObject.Create(versions[baseVersion])!,
-                    before[baseVersion],
-                    TypedJson.Changed(merged, type, before[baseVersion]),
-                    new(type),
-                    onLoss
-                )
-        );
-    }
-
-    /// <summary>
     /// Estimates the row's remaining time, which a put's response does not include. A row that keeps its lease has at
     /// most the time that was read.
     /// </summary>
@@ -136,8 +104,4 @@ internal static class RowUpdate
             null => write.Lease is not null && write.Lease == read?.Lease ? read.TimeLeft : null,
             var ttl => ttl == Timeout.InfiniteTimeSpan ? null : ttl,
         };
-
-    internal static JsonObject Columns<T>(T value, JsonTypeInfo<T> type) =>
-        JsonNode.Parse(JsonSerializer.SerializeToUtf8Bytes(value, type)) as JsonObject
-        ?? throw new JsonException("A row of a table must be a JSON object.");
 }

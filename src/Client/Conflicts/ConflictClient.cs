@@ -170,6 +170,9 @@ public sealed class ConflictClient
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>Whether there was anything to resolve.</returns>
     /// <remarks>Columns that the type lacks come from the version that was taken, or else from the newest.</remarks>
+    /// <exception cref="InvalidOperationException">
+    /// A changed list element would lose a field that its type lacks.
+    /// </exception>
     /// <example>
     /// <code>
     /// await foreach (var conflict in client.Conflicts.ListAsync("carts"))
@@ -200,6 +203,9 @@ public sealed class ConflictClient
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>Whether there was anything to resolve.</returns>
     /// <remarks>Columns that the type lacks come from the version that was taken, or else from the newest.</remarks>
+    /// <exception cref="InvalidOperationException">
+    /// A changed list element would lose a field that its type lacks.
+    /// </exception>
     public async Task<bool> ResolveAsync<T>(
         string table,
         string key,
@@ -209,7 +215,7 @@ public sealed class ConflictClient
     )
     {
         using var scope = CallScope.Begin();
-        ArgumentNullException.ThrowIfNull(type);
+        var mapper = new RowMapper<T>(type);
         ArgumentNullException.ThrowIfNull(merge);
         if (await GetAsync(table, key, cancellation) is not { IsOpen: true } read)
         {
@@ -217,16 +223,12 @@ public sealed class ConflictClient
         }
 
         var versions = read.Versions.Where(static version => !version.Deleted).Select(static one => one.Value);
-        var merged = CallScope.Outside(() =>
-            RowUpdate.Merged(
-                [.. versions],
-                merge,
-                type,
-                _ => _dispatcher.Connection.Telemetry.WarnOfErasedFields(table, typeof(T))
-            )
-        );
-        await ResolveAsync(table, read, merged, cancellation);
-        return true;
+        var merged = CallScope.Outside(() => VersionMerge.Of(key, versions, mapper, merge));
+        return await merged.SendAsync(async json =>
+        {
+            await ResolveAsync(table, read, json, cancellation);
+            return true;
+        });
     }
 
     /// <summary>

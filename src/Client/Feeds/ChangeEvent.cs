@@ -96,6 +96,5 @@ public sealed record RowValue(ReadOnlyMemory<byte> Value, string? ContentType)
     /// The JSON metadata for the type, from a <see cref="System.Text.Json.Serialization.JsonSerializerContext"/>.
     /// </param>
     /// <exception cref="JsonException">The value is not valid JSON for the type.</exception>
-    public T As<T>(JsonTypeInfo<T> type) =>
-        TypedJson.Read(Value.Span, type) ?? throw new JsonException("The value is JSON null.");
+    public T As<T>(JsonTypeInfo<T> type) => new RowMapper<T>(type).Read(Value.Span, key: null);
 }

@@ -42,7 +42,7 @@ public sealed partial class SubscriptionClient
         CancellationToken cancellationToken = default
     ) => TakeEachAsync(Reader(type, options), options, cancellationToken);
 
-    /// <summary>Takes events, and reads their rows by reflection with the web's defaults for JSON.</summary>
+    /// <summary>Takes events, and reads their rows by reflection, as a table does.</summary>
     /// <param name="options">The worker's name, and the size of its batches.</param>
     /// <param name="cancellationToken">Ends the loop with an <see cref="OperationCanceledException"/>.</param>
     [RequiresUnreferencedCode(WebJson.UsesReflection)]
@@ -50,7 +50,7 @@ public sealed partial class SubscriptionClient
     public IAsyncEnumerable<TakenEvent<T>> Take<T>(
         TakeOptions? options = null,
         CancellationToken cancellationToken = default
-    ) => Take(WebJson.TypeOf<T>(), options, cancellationToken);
+    ) => Take(WebJson.RowTypeOf<T>(), options, cancellationToken);
 
     /// <summary>
     /// Receives events in batches of up to <see cref="TakeOptions.Most"/>. A batch is acknowledged when the loop
@@ -83,7 +83,7 @@ public sealed partial class SubscriptionClient
         }
     }
 
-    /// <summary>Takes events in batches, and reads their rows by reflection with the web's defaults for JSON.</summary>
+    /// <summary>Takes events in batches, and reads their rows by reflection, as a table does.</summary>
     /// <param name="options">The worker's name, and the size of its batches.</param>
     /// <param name="cancellationToken">Ends the loop with an <see cref="OperationCanceledException"/>.</param>
     [RequiresUnreferencedCode(WebJson.UsesReflection)]
@@ -91,7 +91,7 @@ public sealed partial class SubscriptionClient
     public IAsyncEnumerable<IReadOnlyList<TakenEvent<T>>> TakeBatches<T>(
         TakeOptions? options = null,
         CancellationToken cancellationToken = default
-    ) => TakeBatches(WebJson.TypeOf<T>(), options, cancellationToken);
+    ) => TakeBatches(WebJson.RowTypeOf<T>(), options, cancellationToken);
 
     /// <summary>
     /// Returns a reader that fails only the event whose row can't be deserialized, so that one bad row does not stop

@@ -46,8 +46,8 @@ public static class SubscriptionServices
     }
 
     /// <summary>
-    /// Adds a hosted service that hands each event of a subscription to a handler. It reads rows by reflection, with
-    /// the web's defaults for JSON.
+    /// Adds a hosted service that hands each event of a subscription to a handler. It reads rows by reflection, as a
+    /// table does.
     /// </summary>
     /// <typeparam name="T">The rows' type.</typeparam>
     /// <typeparam name="THandler">
@@ -63,5 +63,5 @@ public static class SubscriptionServices
         [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler
     >(this IServiceCollection services, string subscription, SubscriptionWorkerOptions? options = null)
         where THandler : class, ISubscriptionHandler<T> =>
-        services.AddSubscriptionWorker<T, THandler>(subscription, WebJson.TypeOf<T>(), options);
+        services.AddSubscriptionWorker<T, THandler>(subscription, WebJson.RowTypeOf<T>(), options);
 }

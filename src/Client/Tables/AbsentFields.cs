@@ -52,6 +52,7 @@ internal static class AbsentFields
     internal static bool Complete(JsonNode? stored, JsonNode? wanted, JsonNode? found, JsonShape shape, bool byLevel)
     {
         var isPartial = false;
+        shape = shape.Case(wanted);
         if ((stored, wanted) is (JsonArray list, JsonArray elements) && list.Count == elements.Count)
         {
             foreach (var (at, element) in elements.Index())
@@ -78,6 +79,7 @@ internal static class AbsentFields
             }
             else if (
                 shape.Property(fields, name) is { } property
+                && !IsHidden(property, found)
                 && (
                     found is null
                     || !JsonNode.DeepEquals(read, value)
@@ -96,6 +98,13 @@ internal static class AbsentFields
 
         return isPartial;
     }
+
+    /// <summary>Whether a property's rule omits the value that was read, although that is not its default.</summary>
+    private static bool IsHidden(JsonPropertyInfo property, JsonNode? found) =>
+        found is JsonObject fields
+        && !fields.ContainsKey(property.Name)
+        && property.ShouldSerialize is not null
+        && DefaultValues.IsStorable(property);
 
     /// <summary>
     /// An initializer such as <c>DateTime.Today</c> gives another value tomorrow, although two readings agree now. So
@@ -120,6 +129,7 @@ internal static class AbsentFields
     /// </summary>
     private static void Restore(JsonNode? row, Change change, JsonShape shape)
     {
+        shape = shape.Case(change.After);
         if (shape.Type is null || JsonNode.DeepEquals(row, change.Stored))
         {
             return;
@@ -142,7 +152,7 @@ internal static class AbsentFields
         {
             if (
                 shape.Property(after, name) is { } property
-                && TypedJson.IsOmittedOnlyIfDefault(property)
+                && DefaultValues.IsStorable(property)
                 && !before.ContainsKey(property.Name)
                 && shape.NameIn(target, name) is null
             )

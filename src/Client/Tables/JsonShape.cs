@@ -1,4 +1,3 @@
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
 
@@ -25,10 +24,17 @@ internal readonly record struct JsonShape(JsonTypeInfo? Type)
                 : null
         );
 
-    /// <summary>The property behind a field, in the derived type that the object names.</summary>
+    /// <summary>For a union, the shape of the case that the serializer reads a value as. Otherwise this one.</summary>
+    internal JsonShape Case(JsonNode? value) =>
+        Type is { Kind: JsonTypeInfoKind.Union, UnionDeconstructor: { } deconstruct } && value is not null
+            ? Of(TypedJson.TryRead(value, Type, read => deconstruct(read).CaseType))
+            : this;
+
+    /// <summary>The property behind a field, in the object's derived type or case.</summary>
     internal JsonPropertyInfo? Property(JsonObject value, string name)
     {
-        var (type, names) = (Type, Names);
+        var own = Case(value);
+        var (type, names) = (own.Type, own.Names);
         if (type?.PolymorphismOptions is { } options && value[options.TypeDiscriminatorPropertyName] is { } tag)
         {
             var derived = options.DerivedTypes.FirstOrDefault(one =>
@@ -40,10 +46,13 @@ internal readonly record struct JsonShape(JsonTypeInfo? Type)
         return type?.Properties.FirstOrDefault(property => names.Equals(property.Name, name));
     }
 
-    internal JsonShape Field(JsonObject value, string name) =>
-        Type?.Kind is JsonTypeInfoKind.Dictionary
-            ? Element
-            : Of(Property(value, name) is { CustomConverter: null } property ? property.PropertyType : null);
+    internal JsonShape Field(JsonObject value, string name)
+    {
+        var own = Case(value);
+        return own.Type?.Kind is JsonTypeInfoKind.Dictionary
+            ? own.Element
+            : Of(own.Property(value, name) is { CustomConverter: null } property ? property.PropertyType : null);
+    }
 
     /// <summary>The name under which the type finds a field in a stored object; null if it finds none.</summary>
     internal string? NameIn(JsonObject stored, string name)
@@ -58,39 +67,6 @@ internal readonly record struct JsonShape(JsonTypeInfo? Type)
     }
 
     /// <summary>A stored value as the type writes it after reading it.</summary>
-    internal JsonNode? Normalize(JsonNode? stored)
-    {
-        try
-        {
-            return Type is null || stored is null
-                ? stored
-                : JsonNode.Parse(JsonSerializer.SerializeToUtf8Bytes(stored.Deserialize(Type), Type));
-        }
-        catch (Exception unreadable) when (unreadable is JsonException or NotSupportedException)
-        {
-            return stored;
-        }
-    }
-
-    /// <summary>The path of a stored field that the type lacks; null if there is none.</summary>
-    /// <param name="stored">The stored value.</param>
-    /// <param name="typed">The same value after <see cref="Normalize"/>.</param>
-    internal string? FindUnknown(JsonNode? stored, JsonNode? typed)
-    {
-        var shape = this;
-        IEnumerable<string?> paths = (stored, typed) switch
-        {
-            (JsonArray list, _) => list.Select(one => shape.Element.FindUnknown(one, shape.Element.Normalize(one))),
-            (JsonObject fields, JsonObject known) => fields.Select(one =>
-                (shape.NameIn(known, one.Key), shape.Property(fields, one.Key)) switch
-                {
-                    ({ } name, _) => shape.Field(fields, name).FindUnknown(one.Value, known[name]),
-                    (_, { Get: not null }) => null,
-                    _ => one.Value?.GetPath(),
-                }
-            ),
-            _ => [],
-        };
-        return paths.FirstOrDefault(static path => path is not null);
-    }
+    internal JsonNode? Normalize(JsonNode? stored) =>
+        Type is null || stored is null ? stored : TypedJson.Rewrite(stored, Type) ?? stored;
 }

@@ -14,12 +14,10 @@ namespace RaftCluster.Client;
 /// <typeparam name="T">The type of the row.</typeparam>
 public sealed class PatchBuilder<T>
 {
-    private readonly JsonTypeInfo<T> _type;
-    private readonly bool _readsBack;
+    private readonly JsonTypeInfo _type;
     private readonly List<string> _steps = [];
 
-    internal PatchBuilder(JsonTypeInfo<T> type) =>
-        (_type, _readsBack) = (TypedJson.Explicit(type), ReadBack.Applies(type));
+    internal PatchBuilder(JsonTypeInfo type) => _type = type;
 
     /// <summary>
     /// Replaces the whole value at a path. It creates parent objects, unless one is abstract or has required
@@ -28,10 +26,11 @@ public sealed class PatchBuilder<T>
     /// <param name="path">The path, such as <c>x => x.Price</c>.</param>
     /// <param name="value">The new value. Nulls and defaults are stored, even if the serializer omits them.</param>
     /// <exception cref="ArgumentException">The path is not part of the row's JSON, or has another type.</exception>
+    /// <exception cref="NotSupportedException">The value would not be read back as it is.</exception>
     public PatchBuilder<T> Set<TValue>(Expression<Func<T, TValue>> path, TValue value)
     {
         var target = new PatchPath(path, _type);
-        JsonObject step = new() { ["op"] = "set", ["value"] = JsonNode.Parse(target.Serialize(value, _readsBack)) };
+        JsonObject step = new() { ["op"] = "set", ["value"] = JsonNode.Parse(target.Serialize(value)) };
         if (target.RequiresParent)
         {
             step["requireParent"] = true;

@@ -42,7 +42,7 @@ internal sealed class PatchPath
         _isRequired ? throw Invalid("a required property can be set, but not removed") : this;
 
     /// <summary>Serializes a value as it would be at this place in a whole row.</summary>
-    internal byte[] Serialize<TValue>(TValue value, bool readsBack)
+    internal byte[] Serialize<TValue>(TValue value)
     {
         var typed = value is int number && _converter is null ? Narrow(number) : (object?)value;
         var fits = typed is null
@@ -71,11 +71,7 @@ internal sealed class PatchPath
                 : _options;
         var type = options.GetTypeInfo(_declared);
         var json = JsonSerializer.SerializeToUtf8Bytes(typed, type);
-        if (readsBack)
-        {
-            ReadBack.Check(typed, json, type);
-        }
-
+        ReadBack.Check(typed, json, json, type);
         return json;
     }
 

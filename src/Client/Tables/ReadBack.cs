@@ -11,52 +11,30 @@ namespace RaftCluster.Client;
 /// </summary>
 internal static class ReadBack
 {
-    private static JsonSerializerOptions? _checkedOptions;
-
-    /// <summary>The options of the overloads that take no metadata. A caller's own metadata is never checked.</summary>
-    internal static JsonSerializerOptions? CheckedOptions => _checkedOptions;
-
-    /// <summary>The first caller's options stay, so that no thread goes on with unchecked ones.</summary>
-    internal static void Register(JsonSerializerOptions options) =>
-        Interlocked.CompareExchange(ref _checkedOptions, options, comparand: null);
-
-    internal static bool Applies(JsonTypeInfo type) => type.Options == CheckedOptions;
-
-    /// <summary>Serializes a row, and checks it if its metadata is ours.</summary>
-    internal static byte[] Serialize<T>(T row, JsonTypeInfo<T> type)
+    /// <summary>Throws what <see cref="FindFault"/> finds.</summary>
+    internal static void Check(object? value, byte[] written, byte[] sent, JsonTypeInfo type)
     {
-        var json = JsonSerializer.SerializeToUtf8Bytes(row, type);
-        if (Applies(type))
+        if (FindFault(value, written, sent, type) is { } fault)
         {
-            Check(row, json, type);
+            throw fault;
         }
-
-        return json;
     }
 
-    /// <summary>Checks the columns that a caller has made of a row, and returns them.</summary>
-    internal static JsonObject Checked<T>(JsonObject columns, T row, JsonTypeInfo<T> type)
-    {
-        if (Applies(type))
-        {
-            Check(row, MergePatch.Bytes(columns), type);
-        }
-
-        return columns;
-    }
-
-    /// <summary>Takes the JSON that will be sent, because a lazy sequence may give its elements only once.</summary>
-    /// <exception cref="NotSupportedException">A read would fail, or give another value.</exception>
-    internal static void Check(object? value, byte[] written, JsonTypeInfo type)
+    /// <summary>Returns an exception if a read would fail, or give another value.</summary>
+    /// <param name="value">The caller's value.</param>
+    /// <param name="written">The value as the type wrote it. A lazy sequence may give its elements only once.</param>
+    /// <param name="sent">The JSON that will be stored.</param>
+    /// <param name="type">The value's type.</param>
+    internal static NotSupportedException? FindFault(object? value, byte[] written, byte[] sent, JsonTypeInfo type)
     {
         byte[] read;
         try
         {
-            read = JsonSerializer.SerializeToUtf8Bytes(JsonSerializer.Deserialize(written, type), type);
+            read = JsonSerializer.SerializeToUtf8Bytes(TypedJson.Read(sent, type), type);
         }
         catch (Exception failed) when (failed is not OutOfMemoryException)
         {
-            throw new NotSupportedException(
+            return new(
                 $"This {type.Type.Name} could not be read back from a row, so nothing was written. {failed.Message}",
                 failed
             );
@@ -64,26 +42,57 @@ internal static class ReadBack
 
         if (written.AsSpan().SequenceEqual(read))
         {
-            return;
+            return null;
         }
 
-        var again = JsonSerializer.SerializeToNode(value, type);
-        if (FindLoss(JsonNode.Parse(written), JsonNode.Parse(read), again, new(type), "$") is { } path)
-        {
-            throw Unreadable(type.Type, path);
-        }
+        var again = TypedJson.Node(value, type);
+        return FindLoss(JsonNode.Parse(written), JsonNode.Parse(read), again, new(type), "$") is { } path
+            ? Unreadable(type.Type, path)
+            : null;
     }
 
     internal static NotSupportedException Unreadable(Type type, string path) =>
         new(
-            $"{type.Name}'s property {path} would not be read back from a row as it is. It needs a setter, which may be "
-                + "private. No other setter may change it, and no attribute may omit it if it has an initializer. Or "
-                + "mark it [JsonIgnore], and any field that has its data [JsonInclude]."
+            $"{type.Name}'s property {path} would not be read back from a row as it is. It needs a setter, which no "
+                + "other setter may override. With a serializer context, that setter must be public, or the property "
+                + "[JsonInclude]. Or mark it [JsonIgnore], and any field that has its data [JsonInclude]."
         );
+
+    /// <summary>Has a type reject an object of a derived type, whose own data it would not even write.</summary>
+    internal static void RejectDerived(JsonTypeInfo type)
+    {
+        if (type is { Kind: JsonTypeInfoKind.Object, PolymorphismOptions: null, Type.IsSealed: false })
+        {
+            type.OnSerializing += value => RejectIfLost(type, value.GetType());
+        }
+    }
 
     internal static bool IsOnlyWritten(JsonPropertyInfo? property) =>
         property?.AttributeProvider?.GetCustomAttributes(typeof(JsonIgnoreAttribute), inherit: false)
             is [JsonIgnoreAttribute { Condition: JsonIgnoreCondition.WhenReading }];
+
+    private static void RejectIfLost(JsonTypeInfo declared, Type actual)
+    {
+        if (actual == declared.Type)
+        {
+            return;
+        }
+
+        // A proxy has no data of its own. A context can tell that only of the types that it lists.
+        var isKnown = declared.Options.TryGetTypeInfo(actual, out var derived);
+        var lost = derived?.Properties.FirstOrDefault(one =>
+            one is { Get: not null } and ({ Set: not null } or { AssociatedParameter: not null })
+            && declared.Properties.All(known => known.Name != one.Name)
+        );
+        if (!isKnown || lost is not null)
+        {
+            var what = lost is null ? "may lack some of its data" : $"lacks its property '{lost.Name}'";
+            throw new NotSupportedException(
+                $"A {actual.Name} can't be stored as a {declared.Type.Name}, which {what}. "
+                    + $"Mark {declared.Type.Name} with [JsonDerivedType(typeof({actual.Name}), \"{actual.Name}\")]."
+            );
+        }
+    }
 
     // "again" is the value, written a second time. What depends on the clock differs there too, and is not a loss.
     private static string? FindLoss(JsonNode? written, JsonNode? read, JsonNode? again, JsonShape shape, string path)

@@ -20,7 +20,7 @@ internal static class RowOverlay
         JsonObject before,
         JsonObject after,
         JsonShape shape,
-        Action<string>? onLoss
+        Action<string> onLoss
     )
     {
         var result = stored.DeepClone().AsObject();
@@ -35,15 +35,25 @@ internal static class RowOverlay
             _ = result.Remove(StoredName(name));
         }
 
+        // Another derived type or case also ends the properties that the serializer has omitted.
+        var (previous, current) = (shape.Case(before), shape.Case(after));
+        foreach (var name in spellings)
+        {
+            if (previous.Property(before, name) is not null && current.Property(after, name) is null)
+            {
+                _ = result.Remove(name);
+            }
+        }
+
         foreach (var (name, value) in after)
         {
             var isNew = !before.TryGetPropertyValue(name, out var old);
-            var isDiscriminator = name == shape.Type?.PolymorphismOptions?.TypeDiscriminatorPropertyName;
+            var isDiscriminator = name == current.Type?.PolymorphismOptions?.TypeDiscriminatorPropertyName;
             if (isNew || (isDiscriminator && !JsonNode.DeepEquals(old, value)))
             {
                 // Write the field afresh. The discriminator of a derived type must stay first.
-                _ = result.Remove(shape.NameIn(stored, name) ?? name);
-                var isFirst = after.GetAt(0).Key == name && shape.Property(after, name) is null;
+                _ = result.Remove(current.NameIn(stored, name) ?? name);
+                var isFirst = after.GetAt(0).Key == name && current.Property(after, name) is null;
                 result.Insert(isFirst ? 0 : result.Count, name, value?.DeepClone());
             }
             else if (!JsonNode.DeepEquals(old, value))
@@ -52,7 +62,7 @@ internal static class RowOverlay
                     stored[StoredName(name)],
                     old,
                     value,
-                    shape.Field(after, name),
+                    current.Field(after, name),
                     onLoss
                 );
             }
@@ -69,23 +79,24 @@ internal static class RowOverlay
         JsonNode? before,
         JsonNode? after,
         JsonShape shape,
-        Action<string>? onLoss
+        Action<string> onLoss
     ) =>
         (stored, before, after) switch
         {
-            (JsonObject found, JsonObject old, JsonObject value) when CanRemove(found, old, value, shape) => Apply(
+            (JsonObject found, JsonObject old, JsonObject value) when CanRemove(found, old, value, shape.Case(old)) =>
+                Apply(found, old, value, shape, onLoss),
+            (JsonArray found, JsonArray old, JsonArray value) => Apply(
                 found,
                 old,
                 value,
-                shape,
+                shape.Case(value).Element,
                 onLoss
             ),
-            (JsonArray found, JsonArray old, JsonArray value) => Apply(found, old, value, shape.Element, onLoss),
             (JsonObject found, JsonObject old, JsonObject { Count: > 0 } value) => Respell(
                 found,
                 old,
                 value,
-                shape,
+                shape.Case(old),
                 onLoss
             ),
             _ => after?.DeepClone(),
@@ -97,7 +108,7 @@ internal static class RowOverlay
         JsonObject before,
         JsonObject after,
         JsonShape shape,
-        Action<string>? onLoss
+        Action<string> onLoss
     )
     {
         if (shape.Type?.Kind is JsonTypeInfoKind.Dictionary)
@@ -111,7 +122,7 @@ internal static class RowOverlay
 
             if (CanRemove(entries, before, after, shape))
             {
-                return Apply(entries, before, after, shape, path => onLoss?.Invoke(stored.GetPath() + path[1..]));
+                return Apply(entries, before, after, shape, path => onLoss(stored.GetPath() + path[1..]));
             }
         }
 
@@ -126,12 +137,12 @@ internal static class RowOverlay
         return after.DeepClone();
 
         string? FindLost(string name, JsonNode? member) =>
-            after.ContainsKey(name) ? shape.Element.FindUnknown(member, before[name]) : null;
+            after.ContainsKey(name) ? DroppedFields.FindErased(member, before[name], shape.Element) : null;
     }
 
-    private static void Report(IEnumerable<string?> paths, Action<string>? onLoss)
+    private static void Report(IEnumerable<string?> paths, Action<string> onLoss)
     {
-        if (onLoss is not null && paths.FirstOrDefault(static path => path is not null) is { } lost)
+        if (paths.FirstOrDefault(static path => path is not null) is { } lost)
         {
             onLoss(lost);
         }
@@ -153,7 +164,7 @@ internal static class RowOverlay
         JsonArray before,
         JsonArray after,
         JsonShape shape,
-        Action<string>? onLoss
+        Action<string> onLoss
     )
     {
         // An initializer may give each reading another value, so prefer the caller's reading. That is not possible if
@@ -172,7 +183,7 @@ internal static class RowOverlay
         if (hasNewElement)
         {
             var unmatched = unmatchedByJson.Values.SelectMany(static equal => equal);
-            Report(unmatched.Select(at => shape.FindUnknown(stored[at], AsRead(at))), onLoss);
+            Report(unmatched.Select(at => DroppedFields.FindErased(stored[at], AsRead(at), shape)), onLoss);
         }
 
         return result;

@@ -4,7 +4,6 @@ namespace RaftCluster.Client;
 public class TableClient
 {
     private readonly RowCalls _rows;
-    private readonly DefaultWarnings? _defaults;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected TableClient()
@@ -17,9 +16,6 @@ public class TableClient
     internal TableClient(string name, Dispatcher dispatcher, Requests requests)
     {
         Name = name;
-        Telemetry = dispatcher.Connection.Telemetry;
-        _defaults = dispatcher.Connection.Defaults;
-        Catalog = new TableCatalog(dispatcher, requests);
         Indexes = new IndexCatalog(name, dispatcher, requests);
         _rows = new RowCalls(name: "rows", $"/v1/tables/{KeyPath.Encode(name)}/rows", dispatcher, requests);
     }
@@ -29,12 +25,6 @@ public class TableClient
 
     /// <summary>The table's indexes.</summary>
     public virtual IndexCatalog Indexes { get; }
-
-    /// <summary>Null in a test double.</summary>
-    internal ClientTelemetry? Telemetry { get; }
-
-    /// <summary>Null in a test double.</summary>
-    internal TableCatalog? Catalog { get; }
 
     /// <summary>Reads one row.</summary>
     /// <param name="key">The row's key.</param>
@@ -221,9 +211,6 @@ public class TableClient
     /// <summary>Returns the address of a row of this table, for use in a transaction.</summary>
     /// <param name="key">The row's key.</param>
     public virtual RowAddress this[string key] => RowAddress.In(Name, key);
-
-    internal Task WarnOfDefaultsAsync(OmittedValues omitted, WriteOptions? options, CancellationToken cancellation) =>
-        _defaults?.WarnAsync(omitted, Catalog!, options, cancellation) ?? Task.CompletedTask;
 
     private static WriteOptions AsJson(WriteOptions? options) =>
         (options ?? WriteOptions.Default) with

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
@@ -7,33 +8,29 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Converts rows where the caller's serializer settings would lose a value. A null or default that the serializer omits
-/// comes back as the column's default, or as the value of the property's initializer.
+/// Variants of the caller's serializer settings, for where those would lose a value. A null or default that the
+/// serializer omits comes back as the column's default, or as the value of the property's initializer.
 /// </summary>
 internal static class TypedJson
 {
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _explicit = [];
+    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _forPuts = [];
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _lenient = [];
-    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _required = [];
 
-    /// <summary>The same type, but it writes nulls and defaults, and reads a discriminator at any position.</summary>
-    internal static JsonTypeInfo<T> Explicit<T>(JsonTypeInfo<T> type) =>
-        IsResolved(type) ? _explicit.GetValue(type.Options, Derive).GetTypeInfo<T>() : type;
+    /// <summary>The same type, but it writes nulls and defaults.</summary>
+    internal static JsonTypeInfo Explicit(JsonTypeInfo type) =>
+        Variant(type, _explicit, static property => IncludeIf(DefaultValues.IsStorable(property), property));
 
-    /// <summary>The same type, but it writes the nulls and defaults of required properties.</summary>
-    internal static JsonTypeInfo<T> WithRequired<T>(JsonTypeInfo<T> type) =>
-        type is not { Kind: JsonTypeInfoKind.Object, Properties.Count: 0, PolymorphismOptions: null }
-        && type.Options.TryGetTypeInfo(typeof(T), out var resolved)
-        && resolved == type
-            ? _required.GetValue(type.Options, static options => Derive(options, IsRequired)).GetTypeInfo<T>()
-            : type;
+    /// <summary>The same type, but it writes false, 0 and all required properties.</summary>
+    internal static JsonTypeInfo ForPuts(JsonTypeInfo type) =>
+        Variant(type, _forPuts, static property => IncludeIf(DefaultValues.IsZero(property), property));
 
     /// <summary>The same type, but it also reads objects that lack a required property.</summary>
-    internal static JsonTypeInfo<T> Lenient<T>(JsonTypeInfo<T> type) =>
-        IsResolved(type) ? _lenient.GetValue(type.Options, Relax).GetTypeInfo<T>() : type;
+    internal static JsonTypeInfo Lenient(JsonTypeInfo type) =>
+        Variant(type, _lenient, static property => property.IsRequired = false);
 
     /// <summary>Also reads an object to whose end a merge patch has added the discriminator.</summary>
-    internal static T? Read<T>(ReadOnlySpan<byte> json, JsonTypeInfo<T> type)
+    internal static object? Read(ReadOnlySpan<byte> json, JsonTypeInfo type)
     {
         try
         {
@@ -45,65 +42,78 @@ internal static class TypedJson
         }
     }
 
+    /// <summary>Reads a stored value, and passes it to a function. Null if either fails.</summary>
+    internal static TResult? TryRead<TResult>(JsonNode stored, JsonTypeInfo type, Func<object, TResult?> use)
+        where TResult : class
+    {
+        try
+        {
+            return Read(Bytes(stored), type) is { } value ? use(value) : null;
+        }
+        catch (Exception failed) when (failed is not OutOfMemoryException)
+        {
+            // The constructors, getters and converters of the caller's type may throw anything.
+            return null;
+        }
+    }
+
+    /// <summary>A stored value as the type writes it after reading it; null if that fails.</summary>
+    internal static JsonNode? Rewrite(JsonNode stored, JsonTypeInfo type) =>
+        TryRead(stored, type, value => Node(value, type));
+
     /// <summary>
-    /// Serializes a row with its nulls and defaults. A column that a custom rule omits is included only if
+    /// Serializes a row with its nulls and defaults. A column that a rule omits with another value is included only if
     /// <paramref name="before"/> has it, since the rule may be there to keep a secret out of the database.
     /// </summary>
-    internal static JsonObject Columns<T>(T value, JsonTypeInfo<T> type, JsonObject before)
+    internal static JsonObject Columns(object value, JsonTypeInfo type, JsonObject before)
     {
         JsonObject columns;
         try
         {
-            columns = MergePatch.Object(value, Explicit(type));
+            columns = Node(value, Explicit(type))!.AsObject();
         }
         catch (Exception failed) when (failed is not OutOfMemoryException)
         {
             // A converter or getter may fail on an uninitialized struct, which the caller's settings never show it.
-            columns = MergePatch.Object(value, type);
+            columns = Node(value, ForPuts(type))!.AsObject();
         }
 
         foreach (
             var property in type.Properties.Where(one => before.ContainsKey(one.Name) && !columns.ContainsKey(one.Name))
         )
         {
-            if (IsStorable(property))
+            if (DefaultValues.IsStorable(property))
             {
-                columns[property.Name] = JsonSerializer.SerializeToNode(
-                    property.Get!(value!),
-                    type.Options.GetTypeInfo(property.PropertyType)
-                );
+                columns[property.Name] = Node(property.Get!(value), type.Options.GetTypeInfo(property.PropertyType));
             }
         }
 
         return columns;
     }
 
-    /// <summary>Serializes a row as usual, but keeps what has changed to null or a default.</summary>
-    internal static JsonObject Changed<T>(T value, JsonTypeInfo<T> type, JsonObject before)
-    {
-        var after = MergePatch.Object(value, type);
-        Restore(before, after, Columns(value, type, before));
-        return after;
-    }
+    /// <summary>Avoids <c>SerializeToNode</c>, whose objects may ignore the case of a dictionary's keys.</summary>
+    internal static JsonNode? Node(object? value, JsonTypeInfo type) =>
+        JsonNode.Parse(JsonSerializer.SerializeToUtf8Bytes(value, type));
 
-    /// <summary>False if the serializer may omit the property with another value than null or the default.</summary>
-    internal static bool IsOmittedOnlyIfDefault(JsonPropertyInfo property) =>
-        IsStorable(property) && !HasCustomRule(property);
+    internal static byte[] Bytes(JsonNode json) => Encoding.UTF8.GetBytes(json.ToJsonString());
 
-    private static void Restore(JsonObject before, JsonObject after, JsonObject full)
+    private static void IncludeIf(bool isWanted, JsonPropertyInfo property)
     {
-        foreach (var (name, value) in full.Where(one => before.ContainsKey(one.Key)))
+        if (isWanted || DefaultValues.IsRequired(property))
         {
-            if (!after.TryGetPropertyValue(name, out var written))
-            {
-                after[name] = value?.DeepClone();
-            }
-            else if ((before[name], written, value) is (JsonObject old, JsonObject changed, JsonObject all))
-            {
-                Restore(old, changed, all);
-            }
+            DefaultValues.Include(property);
         }
     }
+
+    /// <summary>Each variant also reads a discriminator at any position, and rejects unlisted derived types.</summary>
+    private static JsonTypeInfo Variant(
+        JsonTypeInfo type,
+        ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> variants,
+        Action<JsonPropertyInfo> modify
+    ) =>
+        IsResolved(type)
+            ? variants.GetValue(type.Options, options => Derive(options, modify)).GetTypeInfo(type.Type)
+            : type;
 
     /// <summary>False for metadata that the caller has built by hand, which its options can't derive again.</summary>
     private static bool IsResolved(JsonTypeInfo type) =>
@@ -115,71 +125,29 @@ internal static class TypedJson
     private static (string, Type?, bool, bool) Describe(JsonPropertyInfo property) =>
         (property.Name, property.CustomConverter?.GetType(), property.Get is null, property.ShouldSerialize is null);
 
-    private static bool IsRequired(JsonPropertyInfo property) =>
-        property
-            is { IsRequired: true }
-                or {
-                    Options.RespectRequiredConstructorParameters: true,
-                    AssociatedParameter: { HasDefaultValue: false, IsMemberInitializer: false }
-                };
-
-    private static JsonSerializerOptions Derive(JsonSerializerOptions options) => Derive(options, static _ => true);
-
-    private static JsonSerializerOptions Derive(JsonSerializerOptions options, Func<JsonPropertyInfo, bool> writes)
+    private static JsonSerializerOptions Derive(JsonSerializerOptions options, Action<JsonPropertyInfo> modify)
     {
         var derived = new JsonSerializerOptions(options)
         {
             AllowOutOfOrderMetadataProperties = true,
-            TypeInfoResolver = options.TypeInfoResolver!.WithAddedModifier(type =>
-            {
-                // Otherwise a recursive type may still be written by generated code, which ignores these rules.
-                type.OriginatingResolver = null;
-                foreach (var property in type.Properties.Where(one => writes(one) && IsOmittedOnlyIfDefault(one)))
+            TypeInfoResolver = JsonTypeInfoResolver
+                .Combine(options.TypeInfoResolver, ElementJson.Default)
+                .WithAddedModifier(type =>
                 {
-                    var allowsNull = property.IsGetNullable || !type.Options.RespectNullableAnnotations;
-                    property.ShouldSerialize = (_, value) => allowsNull || value is not null;
-                }
-            }),
+                    // Otherwise a recursive type may still be written by generated code, which ignores these rules.
+                    type.OriginatingResolver = null;
+                    ReadBack.RejectDerived(type);
+                    foreach (var property in type.Properties)
+                    {
+                        modify(property);
+                    }
+                }),
         };
         derived.MakeReadOnly();
         return derived;
     }
-
-    private static JsonSerializerOptions Relax(JsonSerializerOptions options)
-    {
-        var relaxed = new JsonSerializerOptions(options)
-        {
-            TypeInfoResolver = options.TypeInfoResolver!.WithAddedModifier(static type =>
-            {
-                foreach (var property in type.Properties)
-                {
-                    property.IsRequired = false;
-                }
-            }),
-        };
-        relaxed.MakeReadOnly();
-        return relaxed;
-    }
-
-    private static bool HasCustomRule(JsonPropertyInfo property) =>
-        property.ShouldSerialize is not null
-        && property.AttributeProvider?.GetCustomAttributes(typeof(JsonIgnoreAttribute), inherit: false)
-            is not [
-                JsonIgnoreAttribute
-                {
-                    Condition: JsonIgnoreCondition.WhenWritingNull or JsonIgnoreCondition.WhenWritingDefault
-                },
-            ];
-
-    /// <summary>
-    /// False for computed properties, and for wrappers such as <c>ImmutableArray</c>, whose default means "no value".
-    /// </summary>
-    private static bool IsStorable(JsonPropertyInfo property) =>
-        property is { Get: not null, IsExtensionData: false, PropertyType: var type }
-        && (
-            property.Set is not null
-            || (property.AssociatedParameter is not null && !property.Options.IgnoreReadOnlyProperties)
-        )
-        && type != typeof(JsonElement)
-        && (type is not { IsValueType: true, IsGenericType: true } || Nullable.GetUnderlyingType(type) is not null);
 }
+
+/// <summary>A property of type <c>object</c> is read back as an element, which the caller's context may lack.</summary>
+[JsonSerializable(typeof(JsonElement))]
+internal sealed partial class ElementJson : JsonSerializerContext;

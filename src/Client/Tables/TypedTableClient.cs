@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization.Metadata;
 
@@ -18,20 +17,19 @@ namespace RaftCluster.Client;
 /// </example>
 public class TableClient<T>
 {
-    private readonly JsonTypeInfo<T> _type;
+    private readonly RowMapper<T> _mapper;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected TableClient()
     {
         Rows = null!;
-        _type = null!;
+        _mapper = null!;
     }
 
     internal TableClient(TableClient rows, JsonTypeInfo<T> type)
     {
-        ArgumentNullException.ThrowIfNull(type);
         Rows = rows;
-        _type = type;
+        _mapper = new(type);
     }
 
     /// <summary>The same rows as JSON.</summary>
@@ -55,32 +53,28 @@ public class TableClient<T>
     )
     {
         var read = await Rows.GetAsync(key, options, cancellation);
-        return new GetResult<T>(read.Row?.Typed(_type), read.Source) { Context = read.Context };
+        return new GetResult<T>(Typed(read.Row), read.Source) { Context = read.Context };
     }
 
     /// <summary>
     /// Writes a complete row. Columns that <typeparamref name="T"/> lacks, such as those added by a newer version of a
-    /// service, lose their values. To preserve them in an existing row, use
-    /// <see cref="PatchAsync(string, Action{PatchBuilder{T}}, WriteOptions?, CancellationToken)"/>.
+    /// service, lose their values. To preserve them in an existing row, use <see cref="PatchAsync"/>.
     /// </summary>
     /// <remarks>
-    /// If your serializer omits a null, <c>false</c> or 0, the column gets its default. The client logs a warning if
-    /// that is a different constant.
+    /// It stores <c>false</c>, 0 and required properties even if your serializer omits them. For an omitted null, id or
+    /// time, the column gets its default, unless that value overrides the property's initializer.
     /// </remarks>
     /// <param name="key">The row's key.</param>
     /// <param name="value">The row's value.</param>
     /// <param name="options">The precondition, durability and expiry.</param>
     /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="NotSupportedException">The value would not be read back as it is.</exception>
     public virtual Task<PutResult> PutAsync(
         string key,
         T value,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    )
-    {
-        var json = Json(value);
-        return WarnAfter(Rows.PutAsync(key, json, options, cancellation), value, json, options, cancellation);
-    }
+    ) => _mapper.Write(value).SendAsync(json => Rows.PutAsync(key, json, options, cancellation));
 
     /// <summary>
     /// Reads a row, changes it, and writes it back, retrying if another client changed it in the meantime. The row
@@ -88,9 +82,8 @@ public class TableClient<T>
     /// </summary>
     /// <remarks>
     /// A field that the row lacks stays absent, unless the function changes it, or the row would be read back with
-    /// another value. A change to null or a default is stored even if the serializer omits it. But the column's default
-    /// applies in a new row, unless the property is required or overrides an initializer, and for a null that the
-    /// column forbids. A changed list element is replaced: see <see cref="WriteOptions.ProtectUnknownFields"/>.
+    /// another value. A change to null or a default is stored even if the serializer omits it, but a null that the
+    /// column forbids gets its default. A new row is written as in <see cref="PutAsync"/>.
     /// </remarks>
     /// <param name="key">The row's key.</param>
     /// <param name="change">
@@ -99,6 +92,11 @@ public class TableClient<T>
     /// <param name="options">The fences and the expiry. A precondition or an idempotency key is not allowed.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The row as it was written.</returns>
+    /// <exception cref="InvalidOperationException">
+    /// A changed list element would lose a field that its type lacks. Use <see cref="PatchAsync"/>, or give that type a
+    /// <c>[JsonExtensionData]</c> property.
+    /// </exception>
+    /// <exception cref="NotSupportedException">The type can't read the stored or the new value as it is.</exception>
     public virtual async Task<Row<T>> UpdateAsync(
         string key,
         Func<T?, T> change,
@@ -108,7 +106,7 @@ public class TableClient<T>
     {
         ArgumentNullException.ThrowIfNull(change);
         return (
-            await new TypedUpdate<T>(Rows, _type, change, mayDecline: false).RunAsync(key, options, cancellationToken)
+            await new TypedUpdate<T>(Rows, _mapper, change, mayDecline: false).RunAsync(key, options, cancellationToken)
         )!;
     }
 
@@ -125,7 +123,7 @@ public class TableClient<T>
     )
     {
         ArgumentNullException.ThrowIfNull(change);
-        return new TypedUpdate<T>(Rows, _type, change, mayDecline: true).RunAsync(key, options, cancellationToken);
+        return new TypedUpdate<T>(Rows, _mapper, change, mayDecline: true).RunAsync(key, options, cancellationToken);
     }
 
     /// <summary>Atomically replaces or removes the named parts of a row.</summary>
@@ -139,84 +137,12 @@ public class TableClient<T>
     /// await users.PatchAsync(made.Key, p => p.Set(x => x.Name, "Ada L.").Set(x => x.Logins, 0));
     /// </code>
     /// </example>
-    [OverloadResolutionPriority(-1)] // Otherwise PatchAsync(key, new(…)) would be ambiguous.
     public virtual Task<PutResult> PatchAsync(
         string key,
         Action<PatchBuilder<T>> changes,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => Rows.PatchAsync(key, new PatchBuilder<T>(_type).Build(changes), options, cancellation);
-
-    /// <summary>
-    /// Use <see cref="UpdateAsync"/> instead, or the patch that names its changes:
-    /// <c>PatchAsync(key, p => p.Set(x => x.Name, name))</c>. This overload infers the changes to a row that was read
-    /// earlier by comparing values, so it can miss a change, or overwrite that of another client.
-    /// </summary>
-    /// <remarks>
-    /// A changed column with the merge rule <c>sum</c> or <c>set</c> is overwritten. Use <see cref="ChangeAsync"/> to
-    /// keep what others have added to it since the read. A null in a dictionary is stored by compare-and-swap, which a
-    /// leaderless table rejects. So is the null of a required property that is not a declared column: in such a
-    /// table, or with your own idempotency key, it causes a <see cref="RaftClusterException"/> with status 400.
-    /// </remarks>
-    /// <param name="read">The row, as it was read.</param>
-    /// <param name="changed">The new value: a copy, or the row's own object after changes in place.</param>
-    /// <param name="options">
-    /// The durability and the precondition. Use <see cref="Precondition.AtRevision"/> with the row's revision to
-    /// require that it has not changed since the read.
-    /// </param>
-    /// <param name="cancellation">Cancels the call.</param>
-    /// <returns><see cref="PutResult.NotFound"/> when there is no such row any more.</returns>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public virtual Task<PutResult> PatchAsync(
-        Row<T> read,
-        T changed,
-        WriteOptions? options = null,
-        CancellationToken cancellation = default
-    )
-    {
-        ArgumentNullException.ThrowIfNull(read);
-        var baseline = read.Baseline.Value is { } known && known.IsOf(read.Value) ? known : null;
-
-        // The original value is unknown if the caller has made the row and then changed it, so all columns are sent.
-        if (baseline is null && ReferenceEquals(read.Value, changed))
-        {
-            Rows?.Telemetry?.WarnOfPatchInPlace(Rows.Name, typeof(T));
-            return PatchAsync(read.Key, changed, options, cancellation);
-        }
-
-        return new TypedPatch<T>(Rows, TypedJson.WithRequired(_type), _type).SendAsync(
-            read,
-            baseline,
-            changed,
-            options ?? WriteOptions.Default,
-            cancellation
-        );
-    }
-
-    /// <summary>
-    /// Use <c>PatchAsync(key, p => p.Set(x => x.Name, name))</c> instead, or <see cref="PutAsync"/> for a whole row.
-    /// This overload writes every property of <typeparamref name="T"/> to an existing row, including those that you did
-    /// not set. Other columns keep their values, and so do the properties of an object column that the new value lacks
-    /// (RFC 7396).
-    /// </summary>
-    /// <param name="key">The row's key.</param>
-    /// <param name="value">The row's value.</param>
-    /// <param name="options">The precondition and the durability.</param>
-    /// <param name="cancellation">Cancels the call.</param>
-    /// <returns><see cref="PutResult.NotFound"/> when there is no such row.</returns>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public virtual Task<PutResult> PatchAsync(
-        string key,
-        T value,
-        WriteOptions? options = null,
-        CancellationToken cancellation = default
-    ) =>
-        Rows.PatchAsync(
-            key,
-            MergePatch.Bytes(ReadBack.Checked(MergePatch.Full(value, _type), value, _type)),
-            options,
-            cancellation
-        );
+    ) => Rows.PatchAsync(key, _mapper.Patch(changes), options, cancellation);
 
     /// <summary>
     /// Atomically changes sums and sets of a row in a merged table without a leader. Changes that add create a missing
@@ -241,7 +167,7 @@ public class TableClient<T>
     ) => Rows.TouchAsync(key, timeToLive, options, cancellation);
 
     /// <summary>Inserts a row under a key that the cluster generates.</summary>
-    /// <remarks>As in <see cref="PutAsync"/>, a column that your serializer omits gets its default.</remarks>
+    /// <remarks>The value is written as in <see cref="PutAsync"/>.</remarks>
     /// <param name="value">The row's value.</param>
     /// <param name="options">The fences and the durability, which is raised to at least quorum.</param>
     /// <param name="cancellation">Cancels the call.</param>
@@ -249,11 +175,7 @@ public class TableClient<T>
         T value,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    )
-    {
-        var json = Json(value);
-        return WarnAfter(Rows.InsertAsync(json, options, cancellation), value, json, options, cancellation);
-    }
+    ) => _mapper.Write(value).SendAsync(json => Rows.InsertAsync(json, options, cancellation));
 
     /// <summary>Removes one row.</summary>
     /// <param name="key">The row's key.</param>
@@ -277,7 +199,7 @@ public class TableClient<T>
     {
         await foreach (var row in Rows.ListAsync(WithValues(query), options, cancellation))
         {
-            yield return row.Typed(_type);
+            yield return _mapper.Read(row);
         }
     }
 
@@ -290,7 +212,7 @@ public class TableClient<T>
     )
     {
         var page = await Rows.ListPageAsync(WithValues(query), after, options, cancellation);
-        return new(page.Revision, [.. page.Rows.Select(row => row.Typed(_type))], page.Next, page.Source)
+        return new(page.Revision, [.. page.Rows.Select(row => _mapper.Read(row))], page.Next, page.Source)
         {
             Scanned = page.Scanned,
         };
@@ -308,7 +230,7 @@ public class TableClient<T>
     /// <param name="value">The row's value.</param>
     /// <param name="options">Only the time to live and the lease are used.</param>
     public virtual Operation<WrittenRow> PutOperation(string key, T value, WriteOptions? options = null) =>
-        Rows[key].PutJson(value, _type, options);
+        Rows[key].Put(_mapper.Write(value).Json, options);
 
     /// <summary>
     /// Creates the operation of a transaction that replaces or removes the named parts of a row. Its result is null if
@@ -317,11 +239,11 @@ public class TableClient<T>
     /// <param name="key">The row's key.</param>
     /// <param name="changes">Names the changes. It is called once.</param>
     public virtual Operation<WrittenRow?> PatchOperation(string key, Action<PatchBuilder<T>> changes) =>
-        Rows[key].Patch(new PatchBuilder<T>(_type).Build(changes));
+        Rows[key].Patch(_mapper.Patch(changes));
 
     /// <summary>Creates the operation of a transaction that reads a row. Its result is null if there is none.</summary>
     /// <param name="key">The row's key.</param>
-    public virtual Operation<Row<T>?> GetOperation(string key) => Rows[key].Get().Select(row => row?.Typed(_type));
+    public virtual Operation<Row<T>?> GetOperation(string key) => Rows[key].Get().Select(row => Typed(row));
 
     private static RangeQuery WithValues(RangeQuery query)
     {
@@ -335,27 +257,5 @@ public class TableClient<T>
             : query;
     }
 
-    private Task<TResult> WarnAfter<TResult>(
-        Task<TResult> write,
-        T value,
-        byte[] json,
-        WriteOptions? options,
-        CancellationToken cancellation
-    )
-    {
-        return OmittedValues.Of(Rows.Name, value, _type, json) is { } omitted ? WarnAsync() : write;
-
-        async Task<TResult> WarnAsync()
-        {
-            var result = await write;
-            if (result is InsertResult or PutResult.Written or PutResult.Accepted)
-            {
-                await Rows.WarnOfDefaultsAsync(omitted, options, cancellation);
-            }
-
-            return result;
-        }
-    }
-
-    private byte[] Json(T value) => ReadBack.Serialize(value, _type);
+    private Row<T>? Typed(Row? row) => row is null ? null : _mapper.Read(row);
 }

@@ -20,9 +20,6 @@ public abstract class Operation
     private protected Operation(Operation same)
         : this(same._name, same._write) { }
 
-    /// <summary>What a typed put has left out; null for other operations.</summary>
-    internal OmittedValues? Omitted { get; set; }
-
     /// <summary>Reads up to 1,000 rows, including the effects of earlier operations in the transaction.</summary>
     /// <param name="table">Their table.</param>
     /// <param name="query">The rows to read. Filters and indexes are not supported.</param>

@@ -110,13 +110,9 @@ public readonly record struct RowAddress
     /// <param name="value">The row's value.</param>
     /// <param name="type">The JSON metadata for the type.</param>
     /// <param name="options">Only the time to live and the lease are used.</param>
-    public Operation<WrittenRow> PutJson<T>(T value, JsonTypeInfo<T> type, WriteOptions? options = null)
-    {
-        var json = ReadBack.Serialize(value, type);
-        var put = Put(json, options);
-        put.Omitted = OmittedValues.Of(Table, value, type, json);
-        return put;
-    }
+    /// <exception cref="NotSupportedException">The value would not be read back as it is.</exception>
+    public Operation<WrittenRow> PutJson<T>(T value, JsonTypeInfo<T> type, WriteOptions? options = null) =>
+        Put(new RowMapper<T>(type).Write(value).Json, options);
 
     /// <summary>Reads the row, including the effects of earlier operations in the transaction.</summary>
     public Operation<Row?> Get() =>

@@ -137,13 +137,7 @@ public class Transaction
             throw new WriteRefusedException("The conditions of the transaction do not hold.", currentRevision: null);
         }
 
-        var done = body.Succeeded ? then : otherwise;
-        foreach (var omitted in done.Select(static one => one.Omitted).OfType<OmittedValues>().ToList())
-        {
-            await dispatcher.Connection.Defaults.WarnAsync(omitted, new(dispatcher, requests), options, cancellation);
-        }
-
-        return new TransactionResult(response.Body, body, done)
+        return new TransactionResult(response.Body, body, body.Succeeded ? then : otherwise)
         {
             Replayed = response.Headers.Replayed,
             Accepted = response.Status is HttpStatusCode.Accepted,
