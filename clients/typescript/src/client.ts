@@ -1,24 +1,42 @@
-import * as checks from './arguments/options.js'
-import { jsonFrom, textFrom } from './arguments/values.js'
+import { parseJson } from './arguments/numbers.js'
+import { callback, type Checks, flag, number, optionsFrom, such, unchecked } from './arguments/options.js'
 import { type ClientOptions, Dispatcher } from './calls/dispatcher.js'
 import { Session } from './calls/session.js'
 import type { ClientStatus } from './calls/status.js'
 import { SignedOut, type TokenProvider } from './calls/tokens.js'
+import { Elections } from './elections.js'
 import { type FeedEvent, type FeedOptions, follow } from './feed.js'
+import { Leases } from './leases.js'
 import { acquire, type Lock, type LockOptions } from './locks.js'
-import { json, JSON_TYPE, read, type ReadOptions, write, type WriteOptions } from './options.js'
+import { json, session as checkSession, WRITE, write, type WriteOptions } from './options.js'
+import { request, type RequestOptions } from './request.js'
 import { KeyValues, Table, type TableOptions } from './rows.js'
 import type { Schemas } from './schemas.js'
+import { Subscription } from './subscriptions.js'
+import { checkOperations } from './transactions.js'
 
 export type { ClientOptions }
 
 /** `NoInfer`, which TypeScript lacks before version 5.4. */
 type NotInferred<T> = [T][T extends unknown ? 0 : never]
 
-export interface RequestOptions extends ReadOptions, WriteOptions {
-  /** It is sent as JSON. */
-  body?: unknown
-  headers?: Record<string, string>
+const checkToken = such('a string or a function', value => !value || ['string', 'function'].includes(typeof value))
+
+/** The constructors that take the unchecked ones reject what they can't use. */
+const CLIENT: Checks<ClientOptions> = {
+  nodes: unchecked,
+  readFrom: unchecked,
+  ca: unchecked,
+  view: unchecked,
+  token: checkToken,
+  currentToken: callback,
+  onStatus: callback,
+  fetch: callback,
+  overlapCurrentToken: flag,
+  shareCurrentToken: flag,
+  hedgeWrites: flag,
+  timeout: number,
+  silenceTimeout: number,
 }
 
 /** A client of one cluster. Share it among all parts of a program. It needs no closing. */
@@ -29,9 +47,14 @@ export class RaftCluster {
   /** The table `kv`, whose values are text or bytes. */
   readonly kv: KeyValues
 
+  readonly leases: Leases
+  readonly elections: Elections
+
   constructor(options: ClientOptions) {
-    this.dispatcher = new Dispatcher(checks.optionsFrom(options, checks.CLIENT, 'new RaftCluster'))
+    this.dispatcher = new Dispatcher(optionsFrom(options, CLIENT, 'new RaftCluster'))
     this.kv = new KeyValues(this.dispatcher)
+    this.leases = new Leases(this.dispatcher)
+    this.elections = new Elections(this.dispatcher)
   }
 
   /**
@@ -52,17 +75,17 @@ export class RaftCluster {
   }
 
   /**
-   * A view of this client for one user. All its calls, feeds and locks carry that user's token and session. It shares
-   * this client's connections, so a server creates one for each request.
+   * A view of this client for one user. All its calls, feeds, workers and locks carry that user's token and session.
+   * It shares this client's connections, so a server creates one for each request.
    */
   as(token: string | TokenProvider, session = new Session()): RaftCluster {
     if (!token) throw new TypeError('A token is required to act as a user.')
-    checks.token(token, 'token')
-    checks.session(session, 'session')
+    checkToken(token, 'token')
+    checkSession(session, 'session')
     return new RaftCluster(this.dispatcher.optionsOfView(token, session))
   }
 
-  /** Drops what the callback `token` has returned. Call it when the user signs out. `currentToken` needs no call. */
+  /** Call it when the user signs out. It drops what `token` has returned, and ends work whose token was no JWT. */
   forgetToken(): void {
     this.dispatcher.tokens.forget()
   }
@@ -83,13 +106,21 @@ export class RaftCluster {
 
   /** Runs `then` if all conditions hold, and `else` otherwise, in one revision. */
   async transact(transaction: Schemas['Transaction'], options: WriteOptions = {}): Promise<Schemas['Transacted']> {
-    options = checks.optionsFrom(options, checks.WRITE, 'transact')
+    options = optionsFrom(options, WRITE, 'transact')
+    checkOperations(transaction, 'transaction')
     return this.dispatcher.json(write('POST', '/v1/txn', options, json(transaction, 'transaction')))
   }
 
   /** The change feed: each transaction once and in order, across failures of nodes. It starts with the first `next`. */
   follow<T = Record<string, unknown>>(options: FeedOptions = {}): AsyncGenerator<FeedEvent<T>, void> {
-    return follow(this.dispatcher, options)
+    return follow(this.dispatcher, options, undefined, parseJson)
+  }
+
+  /** A subscription, which need not exist yet. The client does not check that its rows are of the type `T`. */
+  subscription<T = Record<string, unknown>>(name: string): Subscription<T>
+  subscription<T>(name: string, options?: unknown): Subscription<T> {
+    optionsFrom(options, {}, 'subscription')
+    return new Subscription(this.dispatcher, name)
   }
 
   /** Waits for a lock, and renews it until `release`. It fails with the code `held` if the wait ends first. */
@@ -97,15 +128,11 @@ export class RaftCluster {
     return acquire(this.dispatcher, name, options)
   }
 
-  /** Calls any route that responds with JSON. A write is retried under one idempotency key. */
-  async request<T = unknown>(method: string, path: `/${string}`, options: RequestOptions = {}): Promise<T> {
-    options = checks.optionsFrom(options, checks.REQUEST, 'request')
-
-    // Another beginning would change the host that gets the token.
-    if (!textFrom(path, 'path').startsWith('/')) throw new RangeError(`A path must begin with a slash: ${path}`)
-    const body = options.body === undefined ? undefined : jsonFrom(options.body, 'options.body')
-    const verb = textFrom(method, 'method').toUpperCase()
-    const call = verb === 'GET' ? read(path, options) : write(verb, path, options, { body })
-    return this.dispatcher.json({ ...call, headers: { ...call.headers, ...(body && JSON_TYPE), ...options.headers } })
+  /**
+   * Calls any route that responds with JSON. A write is retried under one idempotency key. The time of a parameter
+   * `wait` adds to the timeout, and a response without a body gives `undefined`.
+   */
+  request<T = unknown>(method: string, path: `/${string}`, options: RequestOptions = {}): Promise<T> {
+    return request<T>(this.dispatcher, method, path, options)
   }
 }

@@ -3,7 +3,7 @@ import type { Outcome, Problem } from './schemas.js'
 /** A node's problem code, or one of the client's own. */
 export type ErrorCode
   = Problem['code'] | 'outcome-unknown' | 'unavailable' | 'aborted' | 'no-token' | 'signed-out' | 'bad-response'
-    | 'index-failed'
+    | 'index-failed' | 'handshake-failed'
 
 interface Details {
   problem?: Problem

@@ -1,4 +1,4 @@
-import { FEED, optionsFrom } from './arguments/options.js'
+import { callback, type Checks, flag, number, optionsFrom, orNull, signal, text } from './arguments/options.js'
 import type { Call, Reply } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
@@ -17,6 +17,15 @@ export interface FeedOptions {
   onAbsentTable?: (table: string) => void
   /** Ends the feed without an error. */
   signal?: AbortSignal
+}
+
+const FEED: Checks<FeedOptions> = {
+  table: text,
+  prefix: text,
+  progress: flag,
+  onAbsentTable: callback,
+  signal,
+  from: orNull((value, argument) => typeof value === 'string' ? value : number(value, argument)),
 }
 
 export type Change<T> = Omit<Schemas['Change'], 'before' | 'after'> & { before: T | null, after: T | null }
@@ -38,15 +47,19 @@ type Line =
   | { event: 'closed', reason: string, next: number }
   | Problem & { event: 'error' }
 
+type Parse = (text: string) => unknown
+
 /** A node reports its progress at least this often, in milliseconds. */
 const HEARTBEAT = 20_000
 
 const warnOfAbsentTable = (table: string) => console.warn(`A feed waits for the table ${table}, which does not exist.`)
 
+/** @param parse Rows that an app gets need `parseJson`, which rounds no number. */
 export async function* follow<T>(
   dispatcher: Dispatcher,
   options: FeedOptions,
   owner = new Owner(dispatcher.tokens),
+  parse: Parse = JSON.parse,
 ): AsyncGenerator<FeedEvent<T>, void> {
   options = optionsFrom(options, FEED, 'follow')
   const { table, prefix, signal, onAbsentTable = warnOfAbsentTable } = options
@@ -54,6 +67,7 @@ export async function* follow<T>(
 
   // The last of the rows that a feed from 0 starts with, so that they continue after a renewal or a failure.
   let resume: string | undefined
+  let hasConnected = false
   for (let failures = 0; !signal?.aborted; failures++) {
     if (failures > 0) await sleep(backoff(failures - 1), signal)
 
@@ -79,10 +93,13 @@ export async function* follow<T>(
       readsRows: true,
       followsSession,
     }).catch((error: unknown) => {
+      // A certificate that has worked before may have expired, and will be renewed.
+      if (hasConnected && hasCode(error, 'handshake-failed')) return
       if (resume === undefined || !rejectsResume(error)) throw error
       resume = undefined
     })
     if (!reply) continue
+    hasConnected = true
     try {
       if (table && reply.headers.has('Raft-Table-Absent')) onAbsentTable(table)
     } catch (error) {
@@ -92,7 +109,7 @@ export async function* follow<T>(
     history = reply.headers.get('Raft-Session') ?? history
     let isReset = next === 0 && resume === undefined
     let isNodeFine = false
-    for await (const line of linesOf(reply)) {
+    for await (const line of linesOf(reply, parse)) {
       if (signal?.aborted) return
       if (line.event === 'error') {
         // A renewed token may be accepted. If it is not, the next request is rejected.
@@ -161,7 +178,7 @@ function parseCursor(from: string | number | undefined): { next?: number, histor
 }
 
 /** The complete lines of a response. They end without an error when the connection breaks. */
-async function* linesOf({ stream }: Reply): AsyncGenerator<Line, void> {
+async function* linesOf({ stream }: Reply, parse: Parse): AsyncGenerator<Line, void> {
   const decoder = new TextDecoder()
   let pending = ''
   try {
@@ -169,17 +186,18 @@ async function* linesOf({ stream }: Reply): AsyncGenerator<Line, void> {
       const [first = '', ...others] = decoder.decode(chunk, { stream: true }).split('\n')
       const lines = [pending + first, ...others]
       pending = lines.pop() ?? ''
-      for (const line of lines) yield parseLine(line)
+      for (const line of lines) yield parseLine(line, parse)
     }
   } finally {
     stream?.close()
   }
 }
 
-function parseLine(line: string): Line {
+function parseLine(line: string, parse: Parse): Line {
   try {
-    return JSON.parse(line) as Line
+    return parse(line) as Line
   } catch (cause) {
-    throw new RaftClusterError('bad-response', 'not-applied', 'a line of the feed is not JSON', { cause })
+    const message = cause instanceof RangeError ? cause.message : 'a line of the feed is not JSON'
+    throw new RaftClusterError('bad-response', 'not-applied', message, { cause })
   }
 }

@@ -1,3 +1,4 @@
+import { stringify } from './arguments/numbers.js'
 import { checkJson, textFrom } from './arguments/values.js'
 import type { Schemas } from './schemas.js'
 
@@ -12,7 +13,7 @@ export type Filter<T> = {
 export function filterText(filter: string | readonly [string, Comparison, unknown], at: number): string {
   const argument = `options.where[${at}]`
   if (typeof filter === 'string') return textFrom(filter, argument)
-  const value = JSON.stringify(operand(filter[2], `${argument}[2]`))
+  const value = stringify(operand(filter[2], `${argument}[2]`))
   return `${textFrom(filter[0], `${argument}[0]`)}:${textFrom(filter[1], `${argument}[1]`)}:${value}`
 }
 

@@ -1,27 +1,29 @@
-export { RaftCluster, type ClientOptions, type RequestOptions } from './client.js'
+export { RaftCluster, type ClientOptions } from './client.js'
+export type { AgainOptions, TakenEvent } from './claim.js'
+export type { ElectedLeader, Elections, Leadership } from './elections.js'
 export { RaftClusterError, type ErrorCode } from './errors.js'
 export type { Change, FeedEvent, FeedOptions } from './feed.js'
 export type { Comparison, Filter } from './filters.js'
 export type { components, operations, paths } from './generated/api.js'
 export type { Index, IndexDefinition, Indexes } from './indexes.js'
+export type { Lease, LeaseOptions, Leases } from './leases.js'
 export type { Lock, LockOptions } from './locks.js'
-export type { CallOptions, Consistency, Fence, ReadOptions, WriteOptions } from './options.js'
-export type { PatchSteps } from './patches.js'
 export type {
-  KeyValues,
-  Page,
-  Patch,
+  CallOptions,
+  Consistency,
+  Fence,
   PutOptions,
-  RangeOptions,
-  Row,
+  ReadOptions,
   RowWriteOptions,
-  Table,
-  TableOptions,
-  TableRangeOptions,
-  TableSchema,
-} from './rows.js'
+  WriteOptions,
+} from './options.js'
+export type { Patch, PatchSteps } from './patches.js'
+export type { Page, RangeOptions, TableRangeOptions } from './ranges.js'
+export type { RequestOptions } from './request.js'
+export type { KeyValues, Row, Table, TableOptions, TableSchema } from './rows.js'
 export type { Outcome, Problem, Schemas } from './schemas.js'
 export type { RowSteps } from './steps.js'
+export type { Subscription, TakeOptions } from './subscriptions.js'
 export type { UpdateOptions } from './update.js'
 export type { ReadFrom } from './calls/balancer.js'
 export { Session } from './calls/session.js'

@@ -1,9 +1,10 @@
-import { optionsFrom, READ, READ_AND_WRITE, WRITE } from './arguments/options.js'
+import { stringify } from './arguments/numbers.js'
+import { optionsFrom } from './arguments/options.js'
 import { segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { backoff, sleep } from './calls/time.js'
 import { hasCode, RaftClusterError } from './errors.js'
-import { json, read, type ReadOptions, writeForResult, type WriteOptions } from './options.js'
+import { json, READ, read, type ReadOptions, WRITE, writeForResult, type WriteOptions } from './options.js'
 import type { Schemas } from './schemas.js'
 
 /** A later release may add states. */
@@ -32,7 +33,7 @@ export class Indexes<T> {
    * fit it. `timeout` applies to each request, and `signal` ends the wait but not the build.
    */
   async create(name: string, definition: IndexDefinition<T>, options: WriteOptions = {}): Promise<Index> {
-    options = optionsFrom(options, READ_AND_WRITE, 'indexes.create')
+    options = optionsFrom(options, WRITE, 'indexes.create')
     const path = `${this.#path}/${segment(name, 'name')}`
     const call = writeForResult('PUT', path, options, json(definition, 'definition'))
     let index = await this.#dispatcher.json<Index>(call)
@@ -48,7 +49,7 @@ export class Indexes<T> {
       index = await this.#dispatcher.json<Index>(read(path, options))
     }
     if (index.state !== 'failed') return index
-    const keys = index.duplicates ? `: ${JSON.stringify(index.duplicates)}` : ''
+    const keys = index.duplicates ? `: ${stringify(index.duplicates)}` : ''
     throw new RaftClusterError('index-failed', 'applied', `the index ${name} has failed: ${index.error}${keys}`, {})
   }
 

@@ -1,10 +1,12 @@
-import { LOCK, optionsFrom, WRITE } from './arguments/options.js'
+/// <reference lib="esnext.disposable" preserve="true" />
+import { type Checks, isList, number, optionsFrom, orNull, signal, text, texts } from './arguments/options.js'
 import { type Call, jsonOf, randomId, type Reply, segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
-import { after, now, onAbort, sleep } from './calls/time.js'
-import { hasCode, isOtherHistory, RaftClusterError } from './errors.js'
-import { type CallOptions, duration, type Fence, write } from './options.js'
+import { now, onAbort, sleep } from './calls/time.js'
+import { hasCode, RaftClusterError } from './errors.js'
+import { disposerOf, keepAlive, type OwnedOptions, renew } from './leases.js'
+import { type CallOptions, duration, type Fence, WRITE, write } from './options.js'
 import type { Schemas } from './schemas.js'
 
 export interface LockOptions {
@@ -20,8 +22,16 @@ export interface LockOptions {
   signal?: AbortSignal
 }
 
-/** A lock that is held. Pass it as `lock` to each write that it protects. */
-export interface Lock extends Fence {
+export const LOCK: Checks<LockOptions> = {
+  ttl: number,
+  wait: orNull(number),
+  guardTable: text,
+  signal,
+  guard: (value, argument) => (isList(value) ? texts : text)(value, argument),
+}
+
+/** A lock that is held. Pass it as `lock` to each write that it protects. `await using` releases it. */
+export interface Lock extends Fence, AsyncDisposable {
   readonly lease: number
   /** Aborts when the lock may have expired, was taken away, or is not renewed because its user has signed out. */
   readonly lost: AbortSignal
@@ -34,11 +44,15 @@ const MAXIMUM_WAIT = 30 * 60_000
 /** Behind a load balancer no probe finds a silent node. So a wait there is sent again after about this time. */
 const UNWATCHED_WAIT = 20_000
 
-export async function acquire(dispatcher: Dispatcher, name: string, options: LockOptions): Promise<Lock> {
+export async function acquire(
+  dispatcher: Dispatcher,
+  name: string,
+  options: LockOptions,
+  user = new Owner(dispatcher.tokens),
+): Promise<Lock> {
   const { ttl = 10_000, wait = Infinity, guard, guardTable, signal } = optionsFrom(options, LOCK, 'lock')
   const path = `/v1/locks/${segment(name, 'name')}`
   const [owner, startedAt] = [randomId(), now()]
-  const user = new Owner(dispatcher.tokens)
   const left = () => Math.max(0, Math.min(startedAt + wait - now(), MAXIMUM_WAIT))
 
   // The owner's name makes a retry safe, and keeps its place in the queue on any node.
@@ -61,24 +75,26 @@ export async function acquire(dispatcher: Dispatcher, name: string, options: Loc
       const renewGrant = (renewal: CallOptions) => renew(dispatcher, grant, { ...renewal, owner: user })
       const renewedAt = now() - startedAt < ttl / 3 ? startedAt : await renewGrant({ signal })
       if (renewedAt === undefined) continue
-      const { lost, stop } = keepAlive(renewGrant, ttl, renewedAt)
-      return {
-        ...grant,
-        lost,
-        async release(releaseOptions) {
-          stop()
-          return release(dispatcher, path, owner, { ...optionsFrom(releaseOptions, WRITE, 'release'), owner: user })
-        },
+      const { lost, stop } = keepAlive('lock', renewGrant, ttl, renewedAt)
+      const end = async (given?: CallOptions) => {
+        const checked = optionsFrom(given, WRITE, 'release')
+        stop()
+        return release(dispatcher, path, owner, { ...checked, owner: user })
       }
+      return { ...grant, lost, release: end, [Symbol.asyncDispose]: disposerOf(end, lost) }
     }
   } catch (error) {
     // The owner may be in the queue, or hold the lock. If this release fails too, its TTL ends that.
     if (!hasCode(error, 'held')) release(dispatcher, path, owner, { owner: user }).catch(() => undefined)
-    throw hasCode(error, 'outcome-unknown') && signal?.aborted
-      ? new RaftClusterError('aborted', 'not-applied', 'the wait for the lock was aborted', { cause: signal.reason })
-      : error
+    throw asAborted(error, signal)
   }
 }
+
+/** The error of an aborted wait. Its outcome is known, because the caller has released whatever it may have got. */
+export const asAborted = (error: unknown, signal: AbortSignal | undefined) =>
+  hasCode(error, 'outcome-unknown') && signal?.aborted
+    ? new RaftClusterError('aborted', 'not-applied', 'the wait for the lock was aborted', { cause: signal.reason })
+    : error
 
 /**
  * A node grants nothing to a request whose token has expired. So the request is sent again with each new token. A node
@@ -98,60 +114,6 @@ async function waitInQueue(dispatcher: Dispatcher, call: Call, left: () => numbe
       attempt.abort()
     }
   }
-}
-
-type Grant = Pick<Lock, 'lease' | 'session'>
-type OwnedOptions = CallOptions & Pick<Call, 'owner'>
-
-/** Returns the earliest time from which the lease now counts, or nothing if it has ended. */
-async function renew(dispatcher: Dispatcher, { lease, session }: Grant, options: OwnedOptions) {
-  const startedAt = now()
-  const call: Call = { method: 'PUT', path: `/v1/leases/${lease}`, headers: { 'Raft-Session': session }, ...options }
-  try {
-    await dispatcher.send(call)
-    return startedAt
-  } catch (error) {
-    const problem = error instanceof RaftClusterError ? error.problem : undefined
-    if (problem?.status === 404 || isOtherHistory(problem)) return undefined
-    throw error
-  }
-}
-
-/** Renews a lease after each third of its TTL. The client counts from before its request, so it is never late. */
-function keepAlive(renewGrant: (options: CallOptions) => Promise<number | undefined>, ttl: number, grantedAt: number) {
-  const [lost, ended] = [new AbortController(), new AbortController()]
-  const { signal } = ended
-  const left = (since: number) => since + ttl - now()
-  function lose() {
-    if (signal.aborted) return
-    stop()
-    lost.abort(new Error('The lock is lost.'))
-  }
-  function stop() {
-    ended.abort()
-    cancelExpiry()
-  }
-  let cancelExpiry = after(left(grantedAt), lose)
-
-  async function run() {
-    for (let pause = left(grantedAt) - ttl * 2 / 3; !signal.aborted;) {
-      await sleep(pause, signal)
-      try {
-        // A short timeout keeps the start of the successful call close to the renewal.
-        const renewedAt = await renewGrant({ signal, timeout: ttl / 3 })
-        if (renewedAt === undefined) lose()
-        if (renewedAt === undefined || ended.signal.aborted) return
-        cancelExpiry()
-        cancelExpiry = after(left(renewedAt), lose)
-        pause = left(renewedAt) - ttl * 2 / 3
-      } catch (error) {
-        if (hasCode(error, 'signed-out')) lose()
-        pause = ttl / 20
-      }
-    }
-  }
-  void run()
-  return { lost: lost.signal, stop }
 }
 
 async function release(dispatcher: Dispatcher, path: string, owner: string, options: OwnedOptions): Promise<void> {

@@ -1,5 +1,9 @@
+import { optionsFrom } from './arguments/options.js'
 import { checkJson, isObject, wrongType } from './arguments/values.js'
 import type { Schemas } from './schemas.js'
+
+/** A merge patch (RFC 7396): `null` removes a member. */
+export type Patch<T> = T extends readonly unknown[] ? T : T extends object ? { [K in keyof T]?: Patch<T[K]> | null } : T
 
 type Segment = string | number
 
@@ -44,11 +48,13 @@ export interface PatchSteps<T> {
 export function stepsOf<T>(build: (steps: PatchSteps<T>) => unknown): Schemas['RowStep'][] | Record<string, never> {
   const list: Schemas['RowStep'][] = []
   const steps: object = new Proxy({
-    set(path: unknown, value: unknown) {
+    set(path: unknown, value: unknown, options?: unknown) {
+      optionsFrom(options, {}, 'steps.set')
       list.push({ op: 'set', path: pathFrom(path), value: checkJson(value, 'value') })
       return steps
     },
-    remove(path: unknown) {
+    remove(path: unknown, options?: unknown) {
+      optionsFrom(options, {}, 'steps.remove')
       list.push({ op: 'remove', path: pathFrom(path) })
       return steps
     },

@@ -1,39 +1,38 @@
-import {
-  ADD_COLUMN,
-  ENSURE,
-  INSERT,
-  KV_PUT,
-  optionsFrom,
-  PAGE,
-  PUT,
-  RANGE,
-  READ,
-  TABLE,
-  UPDATE,
-  WRITE,
-} from './arguments/options.js'
+import { parseJson } from './arguments/numbers.js'
+import { type Checks, flag, number, optionsFrom, text, texts } from './arguments/options.js'
 import { bodyFrom, isObject, textFrom, wrongType } from './arguments/values.js'
-import { type Call, jsonOf, type Query, type Reply, revisionOf, segment, textOf } from './calls/call.js'
+import { type Call, jsonOf, type Reply, revisionOf, segment, textOf } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
 import { backoff, sleep } from './calls/time.js'
+import { dateFrom } from './dates.js'
 import { unlessAbsent } from './errors.js'
-import { type Filter, filterText, operand } from './filters.js'
+import { operand } from './filters.js'
 import { type IndexDefinition, Indexes } from './indexes.js'
 import {
   conditionOf,
+  duration,
   json,
+  LIFETIME,
   lifetimeOf,
+  PUT,
+  type PutOptions,
+  READ,
   type ReadOptions,
   readRows,
+  ROW_WRITE,
+  type RowWriteOptions,
+  TEXT_TYPE,
+  WRITE,
   write,
   writeForResult,
   type WriteOptions,
 } from './options.js'
-import { type PatchSteps, stepsOf } from './patches.js'
+import { type Patch, type PatchSteps, stepsOf } from './patches.js'
+import { PAGE, type Page, queryOf, RANGE, type Range, type RangeOptions, type TableRangeOptions } from './ranges.js'
 import type { Schemas } from './schemas.js'
 import { RowSteps } from './steps.js'
-import { update, type UpdateOptions } from './update.js'
+import { UPDATE, update, type UpdateOptions } from './update.js'
 
 /** A table's definition with its indexes. */
 export type TableSchema<T> = Schemas['Definition'] & { indexes?: readonly (IndexDefinition<T> & { name: string })[] }
@@ -45,53 +44,19 @@ export interface Row<T> {
   revision: number
 }
 
-/** A merge patch (RFC 7396): `null` removes a member. */
-export type Patch<T> = T extends readonly unknown[] ? T : T extends object ? { [K in keyof T]?: Patch<T[K]> | null } : T
-
-export interface RowWriteOptions extends WriteOptions {
-  /** Writes only if the row is at this revision, or with 0 only if it is absent. Else `precondition-failed`. */
-  ifRevision?: number
-}
-
-export interface PutOptions extends RowWriteOptions {
-  /** The row is deleted after so many milliseconds. */
-  ttl?: number
-  /** The row is deleted when this lease ends, such as that of a lock. */
-  lease?: number
-}
-
-export interface RangeOptions extends ReadOptions {
-  prefix?: string
-  /** With `prefix`, `start` and `end` narrow it. */
-  start?: string
-  /** It is exclusive. */
-  end?: string
-  /** Filters of a table, such as `logins:ge:1`. */
-  where?: readonly string[]
-  order?: 'asc' | 'desc'
-  /** The number of rows in one request. The default is 500. */
-  pageSize?: number
-}
-
-export interface TableRangeOptions<T> extends Omit<RangeOptions, 'where'> {
-  /** A row must pass all filters. */
-  where?: readonly (Filter<T> | string)[]
-  /** Rows come in the order of this index, and filters on its columns bound the scan. */
-  index?: string
-}
-
-export interface Page<Item> {
-  items: Item[]
-  /** The `after` of the next page, which needs the same range. It is undefined on the last page. */
-  next: string | undefined
-}
-
 export interface TableOptions<T> {
-  /** The columns that are read as a `Date`. It keeps milliseconds, and a time column has microseconds. */
+  /** The columns that are read as a `Date`. It shows milliseconds, and keeps the microseconds until it is changed. */
   dates?: readonly (keyof T & string)[]
 }
 
-type Range = Omit<TableRangeOptions<never>, 'where'> & { where?: readonly Parameters<typeof filterText>[0][] }
+const TABLE: Checks<TableOptions<never>> = { dates: texts }
+const INSERT = { ...WRITE, ...LIFETIME }
+const KV_PUT = { ...PUT, contentType: text }
+const ENSURE = { ...WRITE, dryRun: flag }
+const ADD_COLUMN = { ...WRITE, erase: flag }
+
+/** Only a leaderless table accepts a patch with a `ttl`. */
+const PATCH = { ...ROW_WRITE, ttl: number }
 
 /** What `kv` and the other tables have in common. */
 abstract class Rows<Item, Options extends Range> {
@@ -145,8 +110,19 @@ abstract class Rows<Item, Options extends Range> {
 
   /** Returns whether there was such a row. */
   async delete(key: string, options: RowWriteOptions = {}): Promise<boolean> {
-    const deleted = this.writeRow<Schemas['DeletedTableRow']>('DELETE', key, optionsFrom(options, PUT, 'delete'), {})
+    options = optionsFrom(options, ROW_WRITE, 'delete')
+    const deleted = this.writeRow<Schemas['DeletedTableRow']>('DELETE', key, options, {})
     return Boolean((await unlessAbsent(deleted))?.deleted)
+  }
+
+  /**
+   * Makes a row expire `ttl` milliseconds from now, or with `Infinity` never, and keeps its value. It fails with the
+   * code `absent` if there is no such row.
+   */
+  async touch(key: string, ttl: number, options: RowWriteOptions = {}): Promise<Schemas['Written']> {
+    ttl = number(ttl, 'ttl')
+    const query = { ttl: ttl === Infinity ? 'never' : duration(ttl) }
+    return this.writeRow('PATCH', key, optionsFrom(options, ROW_WRITE, 'touch'), { query })
   }
 
   /** @internal */
@@ -160,7 +136,7 @@ abstract class Rows<Item, Options extends Range> {
   protected async writeRow<T>(method: string, key: string, options: PutOptions, content: Partial<Call>): Promise<T> {
     const headers = { ...content.headers, ...conditionOf(options.ifRevision) }
     const path = this.pathOf(key)
-    return this.dispatcher.json(write(method, path, options, { ...content, headers, query: lifetimeOf(options) }))
+    return this.dispatcher.json(write(method, path, options, { query: lifetimeOf(options), ...content, headers }))
   }
 
   /** @internal */
@@ -236,12 +212,15 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   }
 
   /** Builds conditions and operations on a row, for `transact`. */
-  row(key: string): RowSteps<T> {
+  row(key: string): RowSteps<T>
+  row(key: string, options?: unknown): RowSteps<T> {
+    // `keys.map(table.row, table)` passes an index.
+    if (isObject(options)) optionsFrom(options, {}, 'row')
     return new RowSteps(this.#name, key, (value, argument) => this.#checkDates(value, argument))
   }
 
   get(key: string, options: ReadOptions = {}): Promise<Row<T> | undefined> {
-    return this.readRow(key, options, (reply, call) => this.#withDates(jsonOf(reply, call) as T))
+    return this.readRow(key, options, (reply, call) => this.#withDates(jsonOf(reply, call, parseJson) as T))
   }
 
   async put(key: string, value: T, options: PutOptions = {}): Promise<Schemas['Written']> {
@@ -266,7 +245,8 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   ): Promise<Schemas['Written']> {
     const changes = typeof patch === 'function' ? stepsOf(patch as (steps: PatchSteps<T>) => unknown) : patch
     const headers = { 'Content-Type': 'application/merge-patch+json' }
-    return this.writeRow('PATCH', key, optionsFrom(options, PUT, 'patch'), { ...this.#json(changes, 'patch'), headers })
+    options = optionsFrom(options, PATCH, 'patch')
+    return this.writeRow('PATCH', key, options, { ...this.#json(changes, 'patch'), headers })
   }
 
   /**
@@ -296,7 +276,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   #withDates(row: T): T {
     const members = row as Record<string, unknown>
     for (const column of this.#dates) {
-      if (typeof members[column] === 'string') members[column] = new Date(members[column])
+      if (typeof members[column] === 'string') members[column] = dateFrom(members[column])
     }
     return row
   }
@@ -307,7 +287,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
 
   /** An invalid `Date` in these columns is a `RangeError`, as in a filter. */
   #checkDates<V>(row: V, argument: string): V {
-    if (!isObject(row)) return row
+    if (!isObject(row) || Array.isArray(row)) return row
     for (const column of this.#dates) operand((row as Record<string, unknown>)[column] ?? null, `${argument}.${column}`)
     return row
   }
@@ -336,10 +316,7 @@ export class KeyValues extends Rows<Schemas['Item'], RangeOptions> {
     options = optionsFrom(options, KV_PUT, 'put')
     const body = bodyFrom(value, 'value')
     const isText = typeof body === 'string'
-    const type = options.contentType ?? (isText ? 'text/plain; charset=utf-8' : 'application/octet-stream')
+    const type = options.contentType ?? (isText ? TEXT_TYPE['Content-Type'] : 'application/octet-stream')
     return this.writeRow('PUT', key, options, { body, headers: { 'Content-Type': type } })
   }
 }
-
-const queryOf = ({ prefix, start, end, where, index }: Range): Query =>
-  ({ prefix, start, end, where: where?.map(filterText), index })

@@ -1,15 +1,14 @@
 /* eslint-disable prefer-rest-params -- Rest parameters would change the public types. */
-import { LIFETIME, optionsFrom } from './arguments/options.js'
-import { checkJson, tagOf, textInJsonFrom, wrongType } from './arguments/values.js'
+import { optionsFrom } from './arguments/options.js'
+import { checkJson, textInJsonFrom, wrongType } from './arguments/values.js'
 import { type Comparison, operand } from './filters.js'
-import { duration } from './options.js'
-import { type PatchSteps, stepsOf } from './patches.js'
-import type { Patch, PutOptions } from './rows.js'
+import { duration, LIFETIME, type PutOptions } from './options.js'
+import { type Patch, type PatchSteps, stepsOf } from './patches.js'
 import type { Schemas } from './schemas.js'
 
 /** A caller may expect a condition such as `ifRevision` here, which only the transaction's `if` can have. */
-function warnOfOptions(given: IArguments, at: number, call: string): void {
-  if (tagOf(given[at]) === 'Object') optionsFrom(given[at] as object, {}, call)
+function rejectOptions(given: IArguments, at: number, call: string): void {
+  for (const extra of Array.from<unknown>(given).slice(at)) optionsFrom(extra, {}, call)
 }
 
 /** The conditions and operations on one row, for `transact`. Nothing is sent here. */
@@ -24,25 +23,28 @@ export class RowSteps<T> {
   }
 
   exists(exists = true): Schemas['Condition'] {
+    rejectOptions(arguments, 1, 'row.exists')
     return { ...this.#address, exists: checkJson(exists, 'exists') }
   }
 
   atRevision(revision: number): Schemas['Condition'] {
+    rejectOptions(arguments, 1, 'row.atRevision')
     return { ...this.#address, revision: checkJson(revision, 'revision') }
   }
 
   where<K extends keyof T & string>(column: K, op: Comparison, value: T[K] | null): Schemas['Condition'] {
+    rejectOptions(arguments, 3, 'row.where')
     return { ...this.#address, column: textInJsonFrom(column, 'column'), op, value: operand(value, 'value') }
   }
 
   put(value: T, options: Pick<PutOptions, 'ttl' | 'lease'> = {}): Schemas['Operation'] {
-    const { ttl, lease } = optionsFrom(options, LIFETIME, 'put')
+    const { ttl, lease } = optionsFrom(options, LIFETIME, 'row.put')
     return { op: 'put', ...this.#address, value: this.#checked(value, 'value'), ttl: duration(ttl), lease }
   }
 
   /** It takes a merge patch, or a function that names `set` and `remove` steps. */
   patch(patch: Patch<T> | ((steps: PatchSteps<T>) => unknown)): Schemas['Operation'] {
-    warnOfOptions(arguments, 1, 'row.patch')
+    rejectOptions(arguments, 1, 'row.patch')
     const value = typeof patch === 'function' ? stepsOf(patch as (steps: PatchSteps<T>) => unknown) : patch
     return { op: 'patch', ...this.#address, value: this.#checked(value, 'patch') }
   }
@@ -50,11 +52,12 @@ export class RowSteps<T> {
   add(column: keyof T & string, by: number): Schemas['Operation'] {
     // Only an amount that is left out means 1.
     if (arguments.length > 1 && (by as unknown) === undefined) throw wrongType('by', 'a number', by)
+    rejectOptions(arguments, 2, 'row.add')
     return { op: 'add', ...this.#address, column: textInJsonFrom(column, 'column'), ...checkJson({ by }, 'add') }
   }
 
   delete(): Schemas['Operation'] {
-    warnOfOptions(arguments, 0, 'row.delete')
+    rejectOptions(arguments, 0, 'row.delete')
     return { op: 'delete', ...this.#address }
   }
 

@@ -1,16 +1,28 @@
+import { parseJson, stringify } from './arguments/numbers.js'
+import type { Check, Checks } from './arguments/options.js'
 import { checkJson, isObject, wrongType } from './arguments/values.js'
 import { jsonOf, revisionOf, textOf } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
 import { backoff, now, sleep } from './calls/time.js'
 import { hasCode, RaftClusterError, unlessAbsent } from './errors.js'
-import { conditionOf, JSON_TYPE, lifetimeOf, readRows, write } from './options.js'
+import { conditionOf, JSON_TYPE, lifetimeOf, PUT, type PutOptions, readRows, write } from './options.js'
 import { Overlay } from './overlay.js'
-import type { PutOptions } from './rows.js'
 import type { Schemas } from './schemas.js'
 
 /** An update sets its own condition, idempotency keys and durability. */
 export type UpdateOptions = Omit<PutOptions, 'ifRevision' | 'idempotencyKey' | 'durability'>
+
+const setByUpdate: Check = (_, argument) => {
+  throw new TypeError(`${argument} is not allowed in an update, which sets it itself.`)
+}
+
+export const UPDATE: Checks<PutOptions> = {
+  ...PUT,
+  ifRevision: setByUpdate,
+  idempotencyKey: setByUpdate,
+  durability: setByUpdate,
+}
 
 /** The pauses between rounds, as a share of those after a failure: a lost race needs no node to recover. */
 const PAUSE = 1 / 4
@@ -31,7 +43,7 @@ export async function update<T>(
   const read = { ...readRows(path, { ...options, consistency: 'linearizable' }), owner }
   for (let round = 0; ; round++) {
     const reply = await unlessAbsent(dispatcher.send(read))
-    const current = reply && revive(jsonOf(reply, read) as T)
+    const current = reply && revive(jsonOf(reply, read, parseJson) as T)
     const columns = Object.keys(current ?? {})
     const body = await changedText(reply && textOf(reply), current, change)
     if (body === undefined) return undefined
@@ -55,7 +67,7 @@ export async function update<T>(
 
     // The node fills an omitted column with its default. The write has succeeded, so a failed read is no error.
     const { revision } = written
-    let value = JSON.parse(body) as T
+    let value = parseJson(body) as T
     if (!reply || columns.some(name => !Object.hasOwn(value as object, name))) {
       value = await dispatcher.json<T>({ ...read, query: { rev: revision } }).catch((error: unknown) => {
         if (error instanceof RaftClusterError) return value
@@ -75,7 +87,7 @@ async function changedText<T>(text: string | undefined, current: T | undefined, 
     throw wrongType('The result of change', 'a row or undefined', returned)
   }
   const changed = checkJson(returned ?? current, 'row')
-  if (!overlay) return JSON.stringify(changed)
+  if (!overlay) return stringify(changed)
   if (returned === undefined) return overlay.isChangedIn(current) ? overlay.textOf(changed) : undefined
 
   // The function `row => row.address = { … }` returns the address, which must not replace the row.

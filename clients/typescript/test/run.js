@@ -106,6 +106,23 @@ function runUnitTests() {
   run('node', ['--test', '--test-reporter', 'spec', '--test-timeout', '300000', ...tests])
 }
 
+/** The nodes have the certificates of `raftctl cert`. */
+async function checkTls() {
+  const { RaftCluster } = await import(pathToFileURL(join(app, 'node_modules/raftcluster/dist/index.js')))
+  cluster = await startCluster({ origin, tls: true })
+  const { token } = await cluster.request('PUT', '/v1/tokens/tls', { role: 'write' })
+  const options = { nodes: cluster.urls, token, timeout: 120_000 }
+  await assert.rejects(new RaftCluster(options).kv.put('k', 'v'), { code: 'handshake-failed', outcome: 'not-applied' })
+
+  const client = new RaftCluster({ ...options, ca: cluster.ca })
+  const feed = client.follow({ table: 'kv', prefix: 'k', from: 0 })
+  await feed.next()
+  await client.kv.put('k', 'é')
+  assert.equal((await feed.next()).value.changes[0].after.value, 'é')
+  await feed.return()
+  console.log('ok: a client fails at once without the cluster\'s CA, and works with it')
+}
+
 async function runScenarios() {
   cluster = await startCluster({ origin })
   await runManual(cluster, app)
@@ -123,6 +140,8 @@ async function runScenarios() {
   } else {
     console.log('skipped: no Chromium was found; install it, or name its program in CHROMIUM')
   }
+  await cluster.stop()
+  await checkTls()
 }
 
 try {

@@ -1,6 +1,7 @@
 // Decides which keys, names and values the client can send unchanged. JavaScript callers have no compiler, and
 // `JSON.stringify`, `String` and `Uint8Array` silently turn whatever they get into something else.
-import { warnOnce } from './warnings.js'
+import { privateFieldOf } from './classes.js'
+import { isCopyOfRawJson, isRawJson, stringify } from './numbers.js'
 
 /** The kind of an object, such as `Map`. Unlike `instanceof`, it also works for values of another realm. */
 export const tagOf = (value: unknown) => Object.prototype.toString.call(value).slice('[object '.length, -1)
@@ -40,7 +41,6 @@ const AMBIGUOUS = /^(Date|RegExp|Error|Symbol|\w*Array)$/
 export function textFrom(value: unknown, argument: string): string {
   if (typeof value === 'string') return wellFormed(value, argument)
   if (typeof value === 'bigint' || typeof value === 'boolean' || Number.isFinite(value)) return String(value)
-  if (Array.isArray(value) && value.length > 0 && !value.some(Array.isArray)) return joined(value, argument)
   const tag = tagOf(value)
   if (isObject(value) && tag === 'Number') return textFrom(Number(value), argument)
   if (isObject(value) && ('toString' in value || Symbol.toPrimitive in value)) {
@@ -52,13 +52,6 @@ export function textFrom(value: unknown, argument: string): string {
     if (isExact || !(AMBIGUOUS.test(tag) || text.startsWith('[object '))) return wellFormed(text, argument)
   }
   throw wrongType(argument, 'a string', value)
-}
-
-/** Programs use `['user', 7]` as one key. But a caller may also have meant two keys. */
-function joined(parts: unknown[], argument: string): string {
-  const text = Array.from(parts, (part, at) => textFrom(part, `${argument}[${at}]`)).join()
-  if (parts.length > 1) warnOnce(`RaftCluster: ${argument} is an array, and is sent as one string with commas.`)
-  return text
 }
 
 /** A key in the JSON of a transaction, where `toJSON` applies. */
@@ -89,7 +82,7 @@ export function checkJson<T>(value: T, argument: string): T {
   throw new TypeError(`${argument}${loss.path} ${loss.reason}.`)
 }
 
-export const jsonFrom = (value: unknown, argument: string) => JSON.stringify(checkJson(value, argument))
+export const jsonFrom = (value: unknown, argument: string) => stringify(checkJson(value, argument))
 
 /** What `JSON.stringify` writes in place of a value. */
 export function afterToJson(value: unknown, key: string | number): unknown {
@@ -106,16 +99,25 @@ const unfit = (what: string): Loss => ({ path: '', reason: `is ${what}, which JS
 /** @param parents The objects that contain this value. */
 function findLoss(given: unknown, key: string | number, parents: object[], mayOmit = false): Loss | undefined {
   const value = afterToJson(given, key)
+
+  // The `toJSON` of a Buffer gives an object, which no read turns back into bytes.
+  if (ArrayBuffer.isView(given) && tagOf(value) === 'Object') return unfit(describe(given))
   if (typeof value === 'string') return LONE_SURROGATE.test(value) ? { path: '', reason: NOT_UNICODE } : undefined
   if (value === null) return given !== null && tagOf(given) === 'Date' ? unfit('an invalid Date') : undefined
   if (typeof value === 'boolean' || Number.isFinite(value) || (value === undefined && mayOmit)) return undefined
+  if (typeof value === 'bigint' || isRawJson(value)) return undefined
   if (!isObject(value)) return unfit(describe(value))
   if (parents.includes(value)) return unfit('a circular reference')
 
   parents.push(value)
   const loss = Array.isArray(value) ? findLossInArray(value, parents) : findLossInObject(value, parents)
   parents.pop()
-  return loss
+  return loss ?? findPrivateField(value)
+}
+
+function findPrivateField(object: object): Loss | undefined {
+  const name = isPlain(object) || 'toJSON' in object ? undefined : privateFieldOf(object)
+  return name ? { path: '', reason: `has the private field ${name}, which JSON omits. Give it a toJSON` } : undefined
 }
 
 function findLossInArray(array: unknown[], parents: object[]): Loss | undefined {
@@ -123,7 +125,10 @@ function findLossInArray(array: unknown[], parents: object[]): Loss | undefined 
     const loss = findLoss(array[at], at, parents)
     if (loss) return { ...loss, path: `[${at}]${loss.path}` }
   }
-  return undefined
+
+  // The array has no holes, so any further key is a name.
+  const name = Object.keys(array)[array.length]
+  return name === undefined ? undefined : unfit(`an array with the property ${JSON.stringify(name)}`)
 }
 
 const BOXED = ['String', 'Number', 'Boolean']
@@ -132,6 +137,7 @@ function findLossInObject(object: object, parents: object[]): Loss | undefined {
   const [tag, names] = [tagOf(object), Object.keys(object)]
   if (tag !== 'Object' && BOXED.includes(tag)) return findLoss(object.valueOf(), '', parents)
   if (hidesContent(object, tag, names.length > 0)) return unfit(describe(object))
+  if (isCopyOfRawJson(object)) return unfit('a deep copy of a JSON.rawJSON number')
   for (const name of names) {
     const value = (object as Record<string, unknown>)[name]
 

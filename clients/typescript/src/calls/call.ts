@@ -50,7 +50,7 @@ export interface Reply {
 /** What came of one attempt. */
 export type Attempt =
   | { kind: 'reply', reply: Reply }
-  | { kind: 'not-sent', cause: unknown }
+  | { kind: 'not-sent', cause: unknown, isHandshake?: boolean }
   | { kind: 'lost', cause: unknown }
 
 export const isWrite = (call: Call) => call.method !== 'GET' && call.method !== 'HEAD'
@@ -63,18 +63,24 @@ export const textOf = (reply: Reply) => decoder.decode(reply.body)
 /** The revision of a row that was read. A proxy that compresses makes the ETag weak. */
 export const revisionOf = (reply: Reply) => Number(/\d+/.exec(reply.headers.get('ETag') ?? '')?.[0])
 
-/** The body of a successful response. */
-export function jsonOf(reply: Reply, call: Call): unknown {
+/**
+ * The body of a successful response.
+ * @param parse Rows that an app gets need `parseJson`, which rounds no number.
+ */
+export function jsonOf(reply: Reply, call: Call, parse: (text: string) => unknown = JSON.parse): unknown {
   try {
-    return JSON.parse(textOf(reply))
+    return parse(textOf(reply))
   } catch (cause) {
+    if (cause instanceof RangeError) {
+      throw new RaftClusterError('bad-response', isWrite(call) ? 'applied' : 'not-applied', cause.message, { cause })
+    }
     const outcome = isWrite(call) ? 'unknown' : 'not-applied'
     throw new RaftClusterError('bad-response', outcome, `the response to ${call.path} is not JSON`, { cause })
   }
 }
 
 /** A key or name as one segment of a path. */
-export function segment(given: string, argument: string): string {
+export function segment(given: string | number, argument: string): string {
   const name = textFrom(given, argument)
 
   // A URL resolves these, also when they are percent-encoded. A delete of the row ".." would delete its table.

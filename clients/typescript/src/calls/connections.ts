@@ -1,3 +1,5 @@
+import { fetchTrusting } from './tls.js'
+
 /** What the `fetch` of Node.js, which is undici, sends its requests through. */
 interface Agent {
   dispatch: (request: object, handler: object) => boolean
@@ -15,7 +17,7 @@ const agentOf = (version: 1 | 2) =>
  * HTTP/2, which outlasts an abort. Retries and copies would then follow a request to a frozen node behind a load
  * balancer, or into a dead connection. The program's own global agent still applies, with its proxy and certificates.
  */
-export const globalFetch: typeof fetch = (target, init) => {
+const globalFetch: typeof fetch = (target, init) => {
   const agent = agentOf(2)
   if (!agent) return fetch(target, init)
   const dispatcher: Agent = {
@@ -25,4 +27,16 @@ export const globalFetch: typeof fetch = (target, init) => {
       ('onRequestStart' in handler ? agent : agentOf(1) ?? agent).dispatch({ ...request, allowH2: false }, handler),
   }
   return fetch(target, { ...init, dispatcher } as RequestInit)
+}
+
+/** The function that sends a client's requests. */
+export function fetchOf(urls: readonly string[], send?: typeof fetch, ca?: string | Uint8Array): typeof fetch {
+  // A browser's fetch fails if it is called as a method of another object.
+  if (ca === undefined) return (target, init) => (send ?? globalFetch)(target, init)
+  if (send) throw new RangeError('A client takes ca or fetch, not both. Give the CA to your fetch.')
+  const plain = urls.find(url => /^http:/i.test(url))
+  if (plain) throw new RangeError(`With the option ca, a node's URL must begin with https://: ${plain}`)
+  const pem = ArrayBuffer.isView(ca) ? new TextDecoder().decode(ca) : ca as unknown
+  if (typeof pem === 'string' && pem.includes('-----BEGIN CERTIFICATE-----')) return fetchTrusting(pem)
+  throw new TypeError('options.ca must be the content of a PEM file with a certificate, and not its path.')
 }

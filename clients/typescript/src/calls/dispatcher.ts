@@ -1,8 +1,9 @@
+import { parseJson } from '../arguments/numbers.js'
 import { hasCode, isOtherHistory } from '../errors.js'
 import type { Schemas } from '../schemas.js'
 import { Balancer, type Reader, type ReadFrom, SURVEY_TIMEOUT } from './balancer.js'
 import { type Attempt, type Call, isWrite, jsonOf, type Reply, targetOf } from './call.js'
-import { globalFetch } from './connections.js'
+import { fetchOf } from './connections.js'
 import { Exchange } from './exchange.js'
 import { Failures } from './failures.js'
 import { hedged, hedgeWrite, suitsHedging } from './hedge.js'
@@ -24,9 +25,8 @@ export interface ClientOptions {
   /** In place of `token`, for an app whose user can change: a callback that the client asks before each request. */
   currentToken?: CurrentToken
   /**
-   * Whether runs of `currentToken` may overlap in a server, which is faster. By default they do only if they return
-   * different tokens, or if a call would risk its timeout. With `false` they never do. That default is frozen:
-   * in a new program, set this option or `shareCurrentToken`.
+   * Lets runs of `currentToken` overlap in a server, which is faster. By default there is one at a time. Set it only if
+   * the callback refreshes the token just when `rejected` is set.
    */
   overlapCurrentToken?: boolean
   /**
@@ -45,6 +45,8 @@ export interface ClientOptions {
    * The first write may cost an extra request.
    */
   hedgeWrites?: boolean
+  /** In Node.js, the CA certificates to trust in place of the system's: the content of a PEM file such as `ca.crt`. */
+  ca?: string | Uint8Array
   /** Replaces the global `fetch`. */
   fetch?: typeof fetch
   /** @internal */
@@ -93,14 +95,12 @@ export class Dispatcher {
   readonly #mayList: { client: boolean, view: boolean }
 
   constructor(options: ClientOptions) {
-    const { nodes, readFrom, timeout = 15_000, silenceTimeout = 1500, fetch: send, view } = options
+    const { nodes, readFrom, timeout = 15_000, silenceTimeout = 1500, fetch: send, ca, view } = options
     if (!(timeout > 0 && silenceTimeout > 0)) throw new RangeError('A timeout must be more than 0 milliseconds.')
 
     this.#silenceTimeout = silenceTimeout
     this.#hedgesWrites = view ? view.of.#hedgesWrites : options.hedgeWrites === true
-
-    // A browser's fetch fails if it is called as a method of another object.
-    this.#fetch = (target, init) => (send ?? globalFetch)(target, init)
+    this.#fetch = fetchOf([nodes].flat(), send, ca)
     this.nodes = view?.of.nodes ?? new Nodes([nodes].flat(), silenceTimeout, this.#fetch)
     this.#repeatNoStore = view ? view.of.#repeatNoStore : new Set()
     this.balancer = readFrom ? new Balancer(readFrom, this.nodes.all, this.#fetch) : view?.of.balancer
@@ -118,8 +118,10 @@ export class Dispatcher {
     return { ...shared, fetch: this.#fetch, token, view: { of: this, session } }
   }
 
+  /** The body of a successful response. A wait that ends without a result has none. */
   async json<T>(call: Call): Promise<T> {
-    return jsonOf(await this.send(call), call) as T
+    const reply = await this.send(call)
+    return (reply.status === 204 ? undefined : jsonOf(reply, call, parseJson)) as T
   }
 
   /** Returns a successful response. With `streams`, the caller reads and closes the `stream` of a 200. */
@@ -150,8 +152,7 @@ export class Dispatcher {
       const headers = headersOf(call, {
         Authorization: token && `Bearer ${token}`,
         'Raft-Session': sendsSession ? held : undefined,
-        // The node times out before the client does, so that its reason arrives.
-        'Raft-Wait': call.waits ? undefined : `${Math.ceil(Math.min((deadline - sentAt) * 0.8, maximumWait))}ms`,
+        'Raft-Wait': call.waits === undefined ? raftWait(deadline - sentAt, maximumWait) : undefined,
         'Idempotency-Repeat': repeatOf(call, failures.isOpen ? sentAt - startedAt : undefined),
       })
       if (grant) headers.set('Raft-Session', withOtherSites(grant, ofOtherSites))
@@ -164,16 +165,13 @@ export class Dispatcher {
         ? this.#hedgeWrite(call, node, headers, limit, hedging)
         : this.#attempt(call, node, headers, limit, streams)
       const attempt = await (reader ? this.#track(reader, sending, headers) : sending)
-      if (!call.waits) this.tokens.countRequest(now() - sentAt)
       const reply = attempt.kind === 'reply' ? attempt.reply : undefined
       const isSessionRejected = sendsSession && isOtherHistory(reply?.problem)
       if (isSessionRejected && session.token === held) session.restart(reply?.headers.get('Raft-Session'))
       if (reply) this.#observe(call, node, reply, held)
       if (reply && isSuccess(reply)) {
-        const { signal } = call
-        const obstacle = reply.stream
-          ? undefined
-          : await within(owner.findObstacle({ deadline, signal }), deadline - now(), signal)
+        const check = reply.stream ? undefined : owner.findObstacle(deadline)
+        const obstacle = check && await within(check, deadline - now(), call.signal)
         if (obstacle?.cause instanceof SignedOut) throw failures.withheld(obstacle.cause)
         return { ...reply, node, stream: this.#whileSignedIn(reply.stream, owner) }
       }
@@ -181,6 +179,7 @@ export class Dispatcher {
       failures.add(node, attempt)
       if (call.signal?.aborted) throw failures.aborted()
       if ((!reply || isNodeFailure(reply)) && this.nodes.all.includes(node)) this.status.fail(node)
+      failures.checkHandshakes(this.nodes.all)
       if (now() - sentAt >= LONG_ATTEMPT) [failed, rejected] = [0, undefined]
       if (reply?.status === 401 && rejected === undefined && token !== undefined) {
         rejected = token
@@ -247,7 +246,7 @@ export class Dispatcher {
 
   /** The token for the next attempt. It throws if there is to be no attempt. */
   async #token(call: Call, owner: Owner, rejected: string | undefined, deadline: number, failures: Failures) {
-    const asked = owner.token(rejected, failures.isOpen, { deadline, signal: call.signal }).then(token => ({ token }))
+    const asked = owner.token(rejected, deadline).then(token => ({ token }))
     const found = await within(asked, deadline - now(), call.signal).catch((cause: unknown) => {
       // The status is about whoever is signed in now.
       if (!(cause instanceof SignedOut)) this.status.set(hasNoNetwork() ? 'offline' : 'no-token')
@@ -293,7 +292,7 @@ export class Dispatcher {
         // A leaderless table rejects a hedge, which could make a slow original fail.
         marked.set('Idempotency-Repeat', `${repeatOf(call, now() - hedging.startedAt) ?? 'true'}; hedge`)
       }
-      marked.set('Raft-Wait', `${Math.ceil(Math.min(left * 0.8, MAXIMUM_WAIT))}ms`)
+      marked.set('Raft-Wait', raftWait(left, MAXIMUM_WAIT))
       return this.#attempt(one, node, marked, left, false)
     }
     const cluster = hedging.boundTo ?? this.nodes.incarnation
@@ -348,6 +347,9 @@ export class Dispatcher {
     if (isResult && covers) call.onPartial?.(covers)
   }
 }
+
+/** The node times out before the client does, so that its reason arrives. */
+const raftWait = (left: number, maximum: number) => `${Math.ceil(Math.min(left * 0.8, maximum))}ms`
 
 function headersOf(call: Call, common: Record<string, string | undefined>): Headers {
   const headers = new Headers()

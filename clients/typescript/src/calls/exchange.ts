@@ -2,9 +2,7 @@ import type { Problem } from '../schemas.js'
 import { type Attempt, type Reply, textOf } from './call.js'
 import type { Nodes } from './nodes.js'
 import { after, now, onAbort } from './time.js'
-
-/** Only Node.js says that a request never left. A browser reports every network failure alike. */
-const NOT_SENT = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT']
+import { watchConnectErrors, whyNotSent } from './tls.js'
 
 /** The default of `--feed-progress`, and how late a notice may be, in milliseconds. */
 const PROGRESS_INTERVAL = 5000
@@ -30,6 +28,7 @@ export class Exchange {
 
   /** With `streams`, the body of a 200 is left to the caller, who must close it. */
   async run(send: (signal: AbortSignal) => Promise<Response>, streams: boolean, hasProgress = false): Promise<Attempt> {
+    watchConnectErrors()
     try {
       const { status, headers, body } = await this.#receive(send(this.#end.signal))
       const reader = body?.getReader()
@@ -47,8 +46,8 @@ export class Exchange {
       return { kind: 'reply', reply: { ...reply, problem: problemOf(reply) } }
     } catch (cause) {
       this.#close()
-      const code = (cause as { cause?: { code?: string } } | null)?.cause?.code
-      return { kind: NOT_SENT.includes(code ?? '') ? 'not-sent' : 'lost', cause }
+      const reason = whyNotSent(cause)
+      return reason ? { kind: 'not-sent', cause, isHandshake: reason === 'handshake' } : { kind: 'lost', cause }
     }
   }
 

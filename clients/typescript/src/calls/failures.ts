@@ -8,6 +8,7 @@ import { SignedOut } from './tokens.js'
 export class Failures {
   readonly #call: Call
   readonly #reasons = new Map<string, string>()
+  readonly #failedHandshakes = new Set<string>()
   #reply: Reply | undefined
   #applied: Problem | undefined
   #cause: unknown
@@ -21,6 +22,8 @@ export class Failures {
 
   add(node: string, attempt: Attempt): void {
     this.isOpen ||= leavesOpen(this.#call, attempt)
+    if (attempt.kind === 'not-sent' && attempt.isHandshake) this.#failedHandshakes.add(node)
+    else this.#failedHandshakes.delete(node)
     if (attempt.kind !== 'reply') {
       this.#cause = attempt.cause
       this.#reasons.set(node, reasonOf(attempt.cause))
@@ -39,9 +42,15 @@ export class Failures {
   }
 
   timedOut(): RaftClusterError {
-    const reasons = [...this.#reasons].map(([node, reason]) => `; ${node}: ${reason}`).join('')
     const code = this.#reply?.problem?.code ?? 'unavailable'
-    return this.#error(code, `no attempt succeeded in time${reasons}`, this.#cause)
+    return this.#error(code, `no attempt succeeded in time${this.#listReasons()}`, this.#cause)
+  }
+
+  /** Throws if TLS has failed with each of these nodes, because no retry repairs a certificate or a URL. */
+  checkHandshakes(nodes: readonly string[]): void {
+    if (!nodes.every(node => this.#failedHandshakes.has(node))) return
+    const advice = 'Check the URLs, and pass the cluster\'s CA certificate as the option ca'
+    throw this.#error('handshake-failed', `the TLS handshake failed${this.#listReasons()}. ${advice}`, this.#cause)
   }
 
   aborted(): RaftClusterError {
@@ -56,6 +65,10 @@ export class Failures {
   /** The call has succeeded, but its response is not for whoever uses the app now. */
   withheld({ message }: SignedOut): RaftClusterError {
     return new RaftClusterError('signed-out', isWrite(this.#call) ? 'applied' : 'not-applied', message, {})
+  }
+
+  #listReasons(): string {
+    return [...this.#reasons].map(([node, reason]) => `; ${node}: ${reason}`).join('')
   }
 
   #error(code: ErrorCode, message: string, cause: unknown, settled?: Outcome): RaftClusterError {

@@ -1,6 +1,5 @@
 import { claimsOf } from './jwt.js'
 import { type Run, SignedOut, type Tokens } from './tokens.js'
-import type { WaitLimit } from './turns.js'
 
 const GONE = 'the user who began this has signed out'
 
@@ -8,14 +7,17 @@ const GONE = 'the user who began this has signed out'
 export class OtherUser extends SignedOut {}
 
 /**
- * The user who began a call, a list, a feed, a lock or a replication. Create it when that work begins. All its requests
- * take their tokens from here, so none is sent as another user.
+ * The user who began a call, a list, a feed, a worker, a lease, a lock or a replication. Create it when that work
+ * begins. All its requests take their tokens from here, so none is sent as another user.
  */
 export class Owner {
   readonly #tokens: Tokens
   #user: string | undefined
   #token: string | undefined
   #signOuts: number
+
+  /** Whether `currentToken` has said that nobody is signed in, since it gave the last token. */
+  #wasAbsent = false
 
   /** If the callback was busy at the beginning, the user may change before it is asked again. */
   #earlier: Run | undefined
@@ -33,33 +35,33 @@ export class Owner {
     return this.#user
   }
 
-  /**
-   * The user's current token. It throws `SignedOut` while that user is not signed in.
-   * @param isRetry An attempt may have been applied. Another subject would miss the stored outcome of that write.
-   */
-  async token(rejected?: string, isRetry = false, limit?: WaitLimit): Promise<string | undefined> {
+  /** The user's current token. It throws `SignedOut` while that user is not signed in. */
+  async token(rejected?: string, deadline?: number): Promise<string | undefined> {
     const tokens = this.#tokens
-    const token = await tokens.get(rejected, limit).catch((failure: unknown) => {
+    const token = await tokens.get(rejected, deadline).catch((failure: unknown) => {
+      this.#wasAbsent ||= failure instanceof SignedOut && this.#token !== undefined
       throw this.#signOuts === tokens.signOuts ? failure : new SignedOut(GONE)
     })
-    const wasForgotten = this.#signOuts !== tokens.signOuts
-    if (wasForgotten && this.#user === undefined && token !== this.#token) throw new OtherUser(GONE)
+
+    // A token that is no JWT names no user. It may be replaced, as in a rotation, but not across a sign-out.
+    const hasSignedOut = this.#wasAbsent || this.#signOuts !== tokens.signOuts
+    if (hasSignedOut && this.#user === undefined && token !== this.#token) throw new OtherUser(GONE)
+    const { user } = claimsOf(token)
     if (this.#earlier) {
-      const earlier = await tokens.userDuring(this.#earlier, claimsOf(token).user)
+      const earlier = await tokens.userDuring(this.#earlier, user)
       this.#user ??= earlier
       this.#earlier = undefined
     }
-    const { user = this.#user } = claimsOf(token)
-    if (user !== (this.#user ?? user) && (tokens.tracksUser || isRetry)) throw new OtherUser(GONE)
+    if (user !== this.#user && (this.#user ?? this.#token) !== undefined) throw new OtherUser(GONE)
     this.#user = user
     this.#token = token
-    if (wasForgotten) this.#signOuts = tokens.signOuts
+    if (hasSignedOut) [this.#signOuts, this.#wasAbsent] = [tokens.signOuts, false]
     return token
   }
 
   /** Why the app may not be shown a response now; nothing if it may. */
-  async findObstacle(limit?: WaitLimit): Promise<{ cause: unknown } | undefined> {
-    if (!this.#tokens.tracksUser) return undefined
-    return this.token(undefined, false, limit).then(() => undefined, (cause: unknown) => ({ cause }))
+  async findObstacle(deadline?: number): Promise<{ cause: unknown } | undefined> {
+    if (this.#tokens.isCached(this.#token)) return undefined
+    return this.token(undefined, deadline).then(() => undefined, (cause: unknown) => ({ cause }))
   }
 }

@@ -1,6 +1,6 @@
 import { type Claims, claimsOf, NodeClock } from './jwt.js'
 import { now, sleep, within } from './time.js'
-import { Turns, type WaitLimit } from './turns.js'
+import { Turns } from './turns.js'
 
 /**
  * Returns a token. The client calls it for the first request, before a JWT expires, and when a node rejects the token.
@@ -70,15 +70,15 @@ export class Tokens {
   ) {
     if (source !== undefined && current) throw new RangeError('A client takes token or currentToken, not both.')
     this.#caches = !current
-    this.#turns = new Turns(runs.overlapCurrentToken)
+    this.#turns = new Turns(runs.overlapCurrentToken === true)
     this.#sharesRuns = runs.shareCurrentToken === true || isOnDevice()
     if (typeof source === 'string') this.#token = checked(source)
     else this.#provider = source ?? current
   }
 
-  /** Whether the app says when the user changes, so that another subject is known to be another person. */
-  get tracksUser(): boolean {
-    return !this.#caches || this.#signOuts > 0
+  /** Whether every caller gets this token, so that the user who had it is known to be there without asking. */
+  isCached(token: string | undefined): boolean {
+    return this.#caches && token === this.#token
   }
 
   /** How often the app has called `forgetToken`. */
@@ -102,10 +102,10 @@ export class Tokens {
     return repeated === user ? earlier : user
   }
 
-  /** @param limit When the caller stops waiting, so that its turn at `currentToken` can be skipped. */
-  async get(rejected?: string, limit: WaitLimit = { deadline: Infinity }): Promise<string | undefined> {
+  /** @param deadline When the caller stops waiting, so that its turn at `currentToken` can be skipped. */
+  async get(rejected?: string, deadline = Infinity): Promise<string | undefined> {
     if (!this.#provider) return this.#token
-    if (!this.#caches && !this.#sharesRuns) return this.#getOwn(rejected, limit)
+    if (!this.#caches && !this.#sharesRuns) return this.#getOwn(rejected, deadline)
     const isUsable = this.#token !== undefined && this.#token !== rejected && this.#left() > 0
     if (this.#caches && isUsable) {
       // A provider that is slow or down delays no call while the token lasts.
@@ -127,11 +127,6 @@ export class Tokens {
     if (isDue) this.#doubtedAt = Date.now()
     await (isDue ? this.#join(isRejected ? token : undefined) : this.#renewal)?.token.catch(() => undefined)
     return this.#token
-  }
-
-  /** Takes the duration of a request, with which the waits for `currentToken` are compared. */
-  countRequest(milliseconds: number): void {
-    this.#turns.countRequest(milliseconds)
   }
 
   /** Drops the token, and the result of a renewal in progress. */
@@ -173,9 +168,9 @@ export class Tokens {
   }
 
   /** Runs the callback for this caller only. Callers that need the same token replaced form a group. */
-  async #getOwn(rejected: string | undefined, limit: WaitLimit, group: unknown = rejected): Promise<string> {
-    const { token, isStale } = await this.#turns.take(group, limit, async isAlone => {
-      if (now() > limit.deadline) throw new Error('it did not return in time')
+  async #getOwn(rejected: string | undefined, deadline: number, group: unknown = rejected): Promise<string> {
+    const { token, isStale } = await this.#turns.take(group, async isAlone => {
+      if (now() > deadline) throw new Error('it did not return in time')
       if (isAlone) return { token: await this.#renewOnce(rejected), isStale: false }
       const signOuts = this.#signOuts
       const token = await this.#ask(undefined)
@@ -183,7 +178,7 @@ export class Tokens {
     })
 
     // If its group's turn has not helped, the caller needs one alone.
-    return isStale ? this.#getOwn(rejected, limit, group === undefined ? token : Symbol()) : token
+    return isStale ? this.#getOwn(rejected, deadline, group === undefined ? token : Symbol()) : token
   }
 
   /** Shares a run. A run of `currentToken` that has started may name an earlier user, so callers share the next. */

@@ -13,16 +13,20 @@ function open(options) {
     // These differ from call to call.
     const shown = [...headers].filter(([name, value]) => name !== 'raft-wait' && !/^[\da-f]{32}$/.test(value))
     sent.push({ method, target: target.replace(/owner=\w+|wait=\d+/g, ''), headers: shown, body })
-    const reply = { items: [], building: [], fence: 1, lease: 1, revision: 1, changes: [{}] }
+    const reply = { items: [], building: [], fence: 1, lease: 1, id: 1, revision: 1, changes: [{}], until: '1h' }
+    if (target.includes('/take')) reply.events = [{ id: 'e' }]
     return new Response(`${JSON.stringify(reply)}\n`, { headers: { ETag: '"1"' } })
   }
   const client = new RaftCluster({ nodes: 'http://a', timeout: 100_000, fetch, ...options })
   const table = client.table('t')
-  return { sent, client, table, kv: client.kv, row: table.row('k'), run: step => client.transact({ then: [step] }) }
+  const [{ kv, leases, elections }, jobs] = [client, client.subscription('jobs')]
+  const run = step => client.transact({ then: [step] })
+  return { sent, client, table, kv, leases, elections, jobs, row: table.row('k'), run }
 }
 
 const first = async items => (await Promise.all([items.next(), items.return()]))[0]
 const locked = async (client, ...args) => (await client.lock(...args)).release()
+const ended = async holding => (await holding)[Symbol.asyncDispose]()
 
 /** For each call, how to pass a value `v` as each of its arguments, and how to pass the options `o`. */
 const CALLS = {
@@ -35,6 +39,7 @@ const CALLS = {
   },
   'Rows.count': { options: ({ table }, o) => table.count(o), takes: ['prefix'] },
   'Rows.delete': { text: [({ kv }, v) => kv.delete(v)], options: ({ table }, o) => table.delete('k', o) },
+  'Rows.touch': { text: [({ kv }, v) => kv.touch(v, 1000)], options: ({ table }, o) => table.touch('k', 1000, o) },
   'KeyValues.get': { text: [({ kv }, v) => kv.get(v)], options: ({ kv }, o) => kv.get('k', o) },
   'KeyValues.getBytes': { text: [({ kv }, v) => kv.getBytes(v)], options: ({ kv }, o) => kv.getBytes('k', o) },
   'KeyValues.put': {
@@ -124,6 +129,38 @@ const CALLS = {
     options: ({ client }, o) => locked(client, 'l', o),
     takes: ['guardTable'],
   },
+  'RaftCluster.subscription': { text: [({ client }, v) => client.subscription(v).get()] },
+  'Subscription.define': {
+    json: [({ jobs }, v) => jobs.define({ where: [v] })],
+    options: ({ jobs }, o) => jobs.define({}, o),
+  },
+  'Subscription.get': { options: ({ jobs }, o) => jobs.get(o) },
+  'Subscription.delete': { options: ({ jobs }, o) => jobs.delete(o) },
+  'Subscription.take': { options: ({ jobs }, o) => first(jobs.take(o)), takes: ['worker'] },
+  'Subscription.takeBatches': { options: ({ jobs }, o) => first(jobs.takeBatches(o)) },
+  'Leases.hold': { options: ({ leases }, o) => ended(leases.hold(600_000, o)), takes: ['owner'] },
+  'Leases.grant': { options: ({ leases }, o) => leases.grant(1000, o), takes: ['owner'] },
+  'Leases.keepAlive': {
+    text: [({ leases }, v) => leases.keepAlive(v)],
+    options: ({ leases }, o) => leases.keepAlive(1, o),
+  },
+  'Leases.get': { text: [({ leases }, v) => leases.get(v)], options: ({ leases }, o) => leases.get(1, o) },
+  'Leases.revoke': { text: [({ leases }, v) => leases.revoke(v)], options: ({ leases }, o) => leases.revoke(1, o) },
+  'Elections.campaign': {
+    text: [
+      ({ elections }, v) => ended(elections.campaign(v, 'a')),
+      ({ elections }, v) => ended(elections.campaign('e', v)),
+    ],
+    options: ({ elections }, o) => ended(elections.campaign('e', 'a', o)),
+  },
+  'Elections.getLeader': {
+    text: [({ elections }, v) => elections.getLeader(v)],
+    options: ({ elections }, o) => elections.getLeader('e', o),
+  },
+  'Elections.observe': {
+    text: [({ elections }, v) => first(elections.observe(v))],
+    options: ({ elections }, o) => first(elections.observe('e', o)),
+  },
   'RaftCluster.request': {
     json: [({ client }, v) => client.request('POST', '/v1/batch', { body: { items: [v] } })],
     options: ({ client }, o) => client.request('POST', '/v1/batch', o),
@@ -151,7 +188,7 @@ const OTHERS = [
 ]
 
 test('the property tests cover every public call', async () => {
-  const { client, table, row } = open()
+  const { client, table, row, jobs } = open()
   const [found, seen] = [new Set(), new Set()]
   const addFunctions = (type, object) =>
     Object.keys(object).forEach(name => typeof object[name] === 'function' && found.add(`${type}.${name}`))
@@ -166,7 +203,7 @@ test('the property tests cover every public call', async () => {
     addFunctions(object.constructor.name, object)
     Object.values(object).forEach(visit)
   }
-  [client, table, row, new Session()].forEach(visit)
+  [client, table, row, jobs, new Session()].forEach(visit)
   row.patch(steps => addFunctions('PatchSteps', steps))
   const lock = await client.lock('l')
   addFunctions('Lock', lock)
@@ -237,11 +274,12 @@ for (const [name, { options, takes = [], ...slots }] of Object.entries(CALLS)) {
       }
     }
     if (!options) return
-    for (const wrong of ['prefix', 5, true, ['a'], new Map(), Promise.resolve({}), AbortSignal.abort()]) {
-      // Programs pass these calls to `map`, whose index they must go on ignoring.
-      const isMapped = /\.(delete|insert|table|transact|addColumn|drop)/.test(name)
-      const isIgnored = /\.get/.test(name) ? typeof wrong !== 'object' : isMapped && wrong === 5
-      await check(options, wrong, isIgnored ? {} : undefined, 'The options of')
+    for (const wrong of ['prefix', 0, 5, true, ['a'], new Map(), Promise.resolve({}), AbortSignal.abort()]) {
+      await check(options, wrong, undefined, 'The options of')
+    }
+    for (const unknown of [{ ifNoneMatch: '*' }, Object.create({ ifNoneMatch: '*' })]) {
+      const { error, sent } = await attempt(options, unknown)
+      assert.deepEqual([error?.name, /has no option "ifNoneMatch"/.test(error), sent], ['TypeError', true, []])
     }
   })
 }
@@ -285,6 +323,46 @@ for (const [message, call] of [
     ({ table }) => table.patch('k', row => { delete row.note }),
   ],
   ['by must be a number, but is undefined.', ({ row, run }) => run(row.add('c', undefined))],
+  ['key must be a string, but is an object of type Array.', ({ table }) => table.delete(['user', 7])],
+  ['put has no option "ifRevison". Did you mean "ifRevision"?', ({ table }) => table.put('k', {}, { ifRevison: 1 })],
+  ['put has no option "ifMatch". Did you mean "ifRevision"?', ({ kv }) => kv.put('k', 'v', { ifMatch: 1 })],
+  ['list has no option "filter". Did you mean "where"?', ({ table }) => first(table.list({ filter: [] }))],
+  ['list has no option "limit".', ({ table }) => first(table.list({ limit: 1 }))],
+  ['new RaftCluster has no option "timout". Did you mean "timeout"?', () => open({ timout: 5 })],
+  ['delete has no option "ttl".', ({ table }) => table.delete('k', { ttl: 1000 })],
+  ['patch has no option "lease".', ({ table }) => table.patch('k', {}, { lease: 1 })],
+  ['insert has no option "ifRevision".', ({ table }) => table.insert({}, { ifRevision: 0 })],
+  ['row has no option "ifRevision".', ({ table }) => table.row('k', { ifRevision: 3 })],
+  ['row.delete has no option "ifRevision".', ({ row }) => row.delete({ ifRevision: 3 })],
+  ['row.patch has no option "ifRevision".', ({ row }) => row.patch({}, { ifRevision: 3 })],
+  ['row.add has no option "ifRevision".', ({ row }) => row.add('c', 1, { ifRevision: 3 })],
+  ['The options of row.delete must be an object, but is 3.', ({ row }) => row.delete(3)],
+  ['The options of row.where must be an object, but is a string.', ({ row }) => row.where('c', 'ge', 1, 'le', 5)],
+  [
+    'The options of steps.remove must be an object, but is an object of type Array.',
+    ({ table }) => table.patch('k', steps => steps.remove(['a'], ['b'])),
+  ],
+  [
+    'options.where[0] must be a string or [column, op, value], but is an object of type Array.',
+    ({ table }) => table.count({ where: [['c', 'ge', 1, 'le', 5]] }),
+  ],
+  ['a GET request has no option "body".', ({ client }) => client.request('GET', '/v1/kv', { body: {} })],
+  [
+    'a POST request has no option "consistency".',
+    ({ client }) => client.request('POST', '/v1/txn', { consistency: 'local' }),
+  ],
+  ['subscription has no option "prefix".', ({ client }) => client.subscription('jobs', { prefix: 'a/' })],
+  ['ttl must be a number, but is undefined.', ({ kv }) => kv.touch('k')],
+  ['options.table must be a string, but is undefined.', ({ client }) => first(client.follow({ table: undefined }))],
+  ['transaction.then[0].key must be a string, but is undefined.', ({ run }) => run({ op: 'put', key: undefined })],
+  [
+    'transaction.else[0].prefix is empty. To delete all rows, write all: true in its place.',
+    ({ client }) => client.transact({ else: [{ op: 'deleteRange', prefix: '', end: 'm' }] }),
+  ],
+  [
+    'value.wallet has the private field #cents, which JSON omits. Give it a toJSON.',
+    ({ table }) => table.put('k', { wallet: SAMPLES.find(({ value }) => value?.balance).value }),
+  ],
 ]) {
   test(`an error says: ${message.slice(0, 55)}`, async () => {
     const { error, sent } = await attempt(call)
@@ -292,33 +370,36 @@ for (const [message, call] of [
   })
 }
 
-test('an unknown option gets one warning that names the nearest', async t => {
-  const warn = t.mock.method(console, 'warn', () => undefined)
-  const { table, sent } = open({ timout: 5 })
-  for (let count = 0; count < 3; count++) await table.put('k', {}, { ifRevison: 1, tenant: 'a', ttl: 100 })
-  await table.count({ prefix: 'a', order: 'desc', pageSize: 5 })
-  assert.equal(sent.length, 4)
-  assert.deepEqual(warn.mock.calls.map(call => call.arguments[0]), [
-    'RaftCluster: new RaftCluster has no option "timout". Did you mean "timeout"?',
-    'RaftCluster: put has no option "ifRevison". Did you mean "ifRevision"?',
-    'RaftCluster: put has no option "tenant".',
-  ])
-})
+for (const prefix of [undefined, null]) {
+  test(`${prefix} is not a prefix`, async () => {
+    const deletion = { op: 'deleteRange', prefix, end: 'm' }
+    for (const call of [
+      ({ table }) => first(table.list({ prefix })),
+      ({ kv }) => kv.page({ prefix }),
+      ({ table }) => table.count({ prefix }),
+      ({ client }) => first(client.follow({ prefix })),
+      ({ jobs }) => jobs.define({ prefix }),
+      ({ run }) => run(deletion),
+      ({ run }) => run({ op: 'range', prefix }),
+      ({ client }) => client.request('POST', '/v1/txn', { body: { then: [deletion] } }),
+      ({ client }) => client.request('POST', '/v1/batch', { body: { items: [{ then: [deletion] }] } }),
+    ]) {
+      await check(call, undefined, undefined, `.prefix must be a string, but is ${prefix}.`)
+    }
+  })
+}
 
-test('options that a call has always ignored cause no error', async t => {
-  const warn = t.mock.method(console, 'warn', () => undefined)
-  const { table, row, sent } = open()
-  await Promise.all(['a', 'b'].map(table.delete.bind(table)))
-  row.delete({ ifRevision: 3 })
-  assert.equal(sent.length, 2)
-  assert.equal(warn.mock.calls.at(-1).arguments[0], 'RaftCluster: row.delete has no option "ifRevision".')
+test('a count takes the range of a page', async () => {
+  const { table, sent } = open()
+  await table.count({ prefix: '', order: 'desc', pageSize: 5 })
+  assert.equal(new URL(sent[0].target).search, '?prefix=&count=true')
 })
 
 test('options may be inherited, null, or the false of a condition', async () => {
   const { table, sent } = open()
   await table.put('k', {}, Object.create({ ttl: 100 }))
   await table.put('k', {}, false)
-  await table.page({ prefix: null, after: null, signal: null })
+  await table.page({ start: undefined, after: null, signal: null })
   assert.deepEqual(sent.map(({ target }) => new URL(target).search), ['?ttl=100ms', '', '?limit=500'])
 })
 

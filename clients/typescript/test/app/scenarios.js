@@ -118,6 +118,94 @@ async function updates({ client, name }) {
   equal([(await carts.get('a')).value, await carts.get('b')], [{ n: 1 }, undefined])
 }
 
+/** The node keeps the digits that a double would lose. */
+async function numbers({ client, name }) {
+  const table = client.table(name)
+  await table.define({ columns: ['id', 'share', 'likes'].map(column => ({ name: column, type: 'number' })) })
+  const [id, share] = [1234567890123456789n, '33.333333333333333333333333333']
+  await table.put('k', { id, share: JSON.rawJSON(share), likes: 0 })
+  await table.put('k', { ...(await table.get('k')).value, likes: 1 })
+  await table.update('k', row => void row.likes++)
+  const [{ value }] = (await table.page({ where: [['id', 'eq', id]] })).items
+  equal([value.id === id, value.share.rawJSON, value.likes], [true, share, 2])
+}
+
+async function leases({ client, name }) {
+  const [{ kv, leases }, key] = [client, `${name}/web`]
+  {
+    await using lease = await leases.hold(TIMEOUT, { owner: 'web' })
+    await kv.put(key, 'up', { lease: lease.id })
+    const { owner, rows } = await leases.get(lease.id)
+    equal([owner, rows.map(row => row.key)], ['web', [key]])
+  }
+  equal(await kv.get(key), undefined)
+
+  const taken = await leases.hold(1500)
+  await leases.revoke(taken.id)
+  await until(() => taken.lost.aborted)
+  equal([await taken.revoke(), await leases.get(taken.id)], [false, undefined])
+  const { id } = await leases.grant(TIMEOUT)
+  equal([await leases.keepAlive(id), await leases.revoke(id), await leases.keepAlive(id)], [true, true, false])
+
+  const hasLease = async () => (await kv.page({ prefix: key })).items[0].lease > 0
+  await kv.put(key, 'up', { ttl: TIMEOUT })
+  await kv.touch(key, Infinity)
+  equal([await hasLease(), (await kv.get(key)).value], [false, 'up'])
+  await kv.touch(key, 1000)
+  await until(async () => await kv.get(key) === undefined)
+  equal(await codeOf(kv.touch(key, 1000)), 'absent')
+}
+
+async function elections({ client: { elections }, name }) {
+  const observer = elections.observe(name)
+  const next = async () => (await observer.next()).value?.value
+  equal(await next(), undefined)
+  const first = await elections.campaign(name, 'a', { ttl: TIMEOUT })
+  equal([await next(), await codeOf(elections.campaign(name, 'c', { wait: 0 }))], ['a', 'held'])
+  const waiting = elections.campaign(name, 'b', { ttl: TIMEOUT })
+  await first.proclaim('a2')
+  equal(await next(), 'a2')
+  await first.resign()
+  {
+    await using second = await waiting
+    equal([second.fence > first.fence, await next()], [true, 'b'])
+    equal(['fenced', 'lease-absent'].includes(await codeOf(first.proclaim('late'))), true)
+    equal((await elections.getLeader(name)).value, 'b')
+  }
+  equal([await next(), await elections.getLeader(name)], [undefined, undefined])
+  await observer.return()
+}
+
+async function workers({ client, name }) {
+  const [table, jobs] = [client.table(name), client.subscription(name)]
+  await table.define()
+  await jobs.define({ table: name, on: ['insert'], retries: ['1ms'] })
+  for (const key of ['fine', 'busy', 'crash']) await table.put(key, { key })
+  const attempts = []
+  async function work() {
+    for await (const job of jobs.take({ worker: 'w' })) {
+      attempts.push(`${job.value.key} ${job.attempt}`)
+      if (job.key === 'busy' && job.attempt === 1) job.again({ after: 0, why: 'the printer is busy' })
+      if (job.key === 'crash' && job.attempt === 1) throw new Error('crash')
+      if (attempts.length === 5) return equal(await job.done(), true)
+    }
+  }
+  equal([await codeOf(work()), await codeOf(work())], ['crash', 'no error'])
+  equal(attempts.sort(), ['busy 1', 'busy 2', 'crash 1', 'crash 2', 'fine 1'])
+
+  const path = `/v1/subscriptions/${name}`
+  const taking = client.request('POST', `${path}/take?worker=w&wait=100s`)
+  const { revision } = await table.put('late', {})
+  const { claim, events: [{ id, key }] } = await taking
+  await client.request('POST', `${path}/settle`, { body: { claim, release: [id] } })
+  equal(await client.request('GET', `/v1/changes?table=${name}&from=${revision + 1}&wait=200ms`), undefined)
+
+  const end = new AbortController()
+  for await (const batch of jobs.takeBatches({ signal: end.signal })) end.abort(equal(batch.map(job => job.key), [key]))
+  equal([(await jobs.get()).claimed, await jobs.delete(), await jobs.get()], [0, true, undefined])
+  equal(await codeOf(jobs.take().next()), 'absent')
+}
+
 async function locks({ client, name }) {
   const job = `${name}/a job;é`
   const lock = await client.lock(job, { ttl: TIMEOUT, guard: [`${name}/`] })
@@ -142,6 +230,12 @@ async function locks({ client, name }) {
   await client.request('DELETE', `/v1/locks/${encodeURIComponent(job)}?force=true`)
   await until(() => next.lost.aborted)
   await next.release()
+
+  {
+    await using scoped = await client.lock(job)
+    await client.kv.put(`${name}/k`, 'v', { lock: scoped })
+  }
+  await (await client.lock(job, { wait: 0 })).release()
 }
 
 async function revokedToken({ nodes, control, name }) {
@@ -171,7 +265,7 @@ async function rateLimit({ nodes, control, name }) {
   equal([pauses[0] > 0, Number((await client.kv.get(name)).value)], [true, added])
 }
 
-/** The client starts at the leader, with a feed, a lock, a waiter for that lock, and four writers. */
+/** The client starts at the leader, with a feed, a worker, a lease, a lock, a waiter for it, and four writers. */
 const failover = fault => async ({ client, control, name }) => {
   const end = new AbortController()
   const seen = []
@@ -183,6 +277,12 @@ const failover = fault => async ({ client, control, name }) => {
     }
   })()
   await until(() => isFollowing)
+  const [jobs, worked] = [client.subscription(name), new Set()]
+  await jobs.define({ table: 'kv', prefix: name, claimFor: '5s' })
+  const working = (async () => {
+    for await (const job of jobs.take({ signal: end.signal })) worked.add(Number(job.value.value))
+  })()
+  const lease = await client.leases.hold(TIMEOUT)
   const lock = await client.lock(name, { ttl: TIMEOUT })
   const waiting = client.lock(name, { ttl: TIMEOUT })
 
@@ -207,11 +307,16 @@ const failover = fault => async ({ client, control, name }) => {
   equal([Number((await client.kv.get(name)).value), (await counters.get('k')).value.n], [added, added])
   await Promise.race([following, until(() => seen.length >= added)])
   equal(seen, Array.from({ length: added }, (_, at) => at + 1))
-  equal(lock.lost.aborted, false)
+
+  // The worker may get a change twice, but none out of order.
+  await Promise.race([working, until(() => worked.size >= added)])
+  equal([...worked], seen)
+  equal([lock.lost.aborted, lease.lost.aborted, await lease.revoke()], [false, false, true])
   await lock.release()
   await (await waiting).release()
   end.abort()
-  await following
+  await Promise.all([following, working])
+  await jobs.delete()
   await control('heal')
   return `the slowest of ${added} writes took ${slowest} ms`
 }
@@ -244,6 +349,10 @@ export async function runAll(platform, control) {
     rows,
     indexes,
     updates,
+    numbers,
+    leases,
+    elections,
+    workers,
     locks,
     revokedToken,
     rateLimit,

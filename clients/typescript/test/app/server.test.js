@@ -74,7 +74,7 @@ for (let seed = 1; seed <= 8; seed++) {
 }
 
 for (const [users, exp] of [[1], [4], [4, 1]]) {
-  test(`200 calls of ${users} users wait little, and renew ${exp ? 'expired' : 'rejected'} JWTs once`, async () => {
+  test(`200 calls of ${users} users overlap, and renew ${exp ? 'expired' : 'rejected'} JWTs once`, async () => {
     const [caller, renewed] = [new AsyncLocalStorage(), []]
     let [running, waits] = [0, 0]
     async function currentToken({ rejected }) {
@@ -89,7 +89,7 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
       const { sub, n } = JSON.parse(atob(headers.get('Authorization').split('.')[1]))
       return n ? Response.json({ sub }) : problem(401, 'unauthenticated')
     }
-    const table = clientOf(node, { currentToken, overlapCurrentToken: users === 1 || undefined }).table('t')
+    const table = clientOf(node, { currentToken, overlapCurrentToken: true }).table('t')
     const callers = Array.from({ length: 200 }, (_, call) => `user-${call % users}`)
 
     const rows = await Promise.all(callers.map(user => caller.run(user, () => table.get('k'))))
@@ -99,74 +99,25 @@ for (const [users, exp] of [[1], [4], [4, 1]]) {
   })
 }
 
-for (const [result, { signals = 0, shared, age, ...options }, milliseconds, overlap] of [
-  ['take turns', {}, () => 5, false],
-  ['take turns behind slow refreshes', {}, run => run % 50 ? 5 : 500, false],
-  ['overlap if all are slow', {}, () => 50, true],
-  ['overlap if many are slow', {}, run => run % 3 ? 0 : 200, true],
-  ['overlap if calls have little time', { timeout: 400 }, () => 5, true],
-  ['overlap if calls have signals', { signals: 60 }, () => 5, true],
-  ['take turns beside a few calls with signals', { signals: 3 }, () => 5, false],
-  ['take turns if calls share an old signal', { shared: new AbortController().signal, age: 60_000 }, () => 5, false],
-  ['overlap for later calls under a new signal', { shared: new AbortController().signal, age: 500 }, () => 1, true],
-  ['are shared on request', { shareCurrentToken: true, signals: 60, timeout: 400 }, () => 50, false],
-  ['never overlap on request', { overlapCurrentToken: false }, () => 50, false],
+for (const [result, options, expected] of [
+  ['take turns by default, however slow', {}, { overlap: false, isShared: false }],
+  ['take turns on request', { overlapCurrentToken: false }, { overlap: false, isShared: false }],
+  ['overlap on request', { overlapCurrentToken: true }, { overlap: true, isShared: false }],
+  ['are shared on request', { shareCurrentToken: true }, { overlap: false, isShared: true }],
 ]) {
   test(`runs of currentToken ${result}`, async t => {
     let [time, runs, running, most] = [0, 0, 0, 0]
-    t.mock.timers.enable({ apis: ['setTimeout'] })
     t.mock.method(performance, 'now', () => time)
     async function currentToken() {
-      const end = time + milliseconds(runs++)
       most = Math.max(most, ++running)
       await new Promise(setImmediate)
-      time = Math.max(time, end)
+      time += 500
       running--
-      return jwt('ada')
+      return jwt('ada', ++runs)
     }
-    const table = clientOf(async () => Response.json({}), { currentToken, timeout: 15_000, ...options }).table('t')
-    const warn = t.mock.method(console, 'warn', () => undefined)
-    if (shared) await table.get('k', { signal: shared }).then(() => time += age)
-    const signalOf = call => call < 60 - signals ? shared : new AbortController().signal
-    await Promise.all(Array.from({ length: 60 }, (_, call) => table.get('k', { signal: signalOf(call) })))
-    assert.equal(most > 1, overlap)
-    assert.equal(warn.mock.callCount(), overlap ? 1 : 0)
-  })
-}
-
-for (const [name, options, request, warnings] of [
-  ['cost much of the calls\' time', {}, 10, 1],
-  ['cost little of the calls\' time', {}, 5000, 0],
-  ['were asked for', { overlapCurrentToken: false }, 10, 0],
-]) {
-  test(`short turns that ${name} get ${warnings} warnings`, async t => {
-    let [time, most, running] = [0, 0, 0]
-    t.mock.timers.enable({ apis: ['setTimeout'] })
-    t.mock.method(performance, 'now', () => time)
-    const warn = t.mock.method(console, 'warn', () => undefined)
-    async function take(milliseconds) {
-      const end = time + milliseconds
-      await new Promise(setImmediate)
-      time = Math.max(time, end)
-    }
-    async function currentToken() {
-      most = Math.max(most, ++running)
-      await take(20)
-      running--
-      return jwt('ada')
-    }
-
-    // The responses of a round come together, so that their time passes outside the callback.
-    let respond = []
-    const node = () => new Promise(resolve => {
-      if (respond.push(() => resolve(Response.json({}))) < 8) return
-      time += request
-      for (const one of respond) one()
-      respond = []
-    })
-    const table = clientOf(node, { currentToken, ...options }).table('t')
-    for (let round = 0; round < 20; round++) await Promise.all(Array.from({ length: 8 }, () => table.get('k')))
-    assert.deepEqual([most, warn.mock.callCount()], [1, warnings])
+    const table = clientOf(async () => Response.json({}), { currentToken, ...options }).table('t')
+    await Promise.all(Array.from({ length: 60 }, () => table.get('k', { signal: new AbortController().signal })))
+    assert.deepEqual({ overlap: most > 1, isShared: runs < 60 }, expected)
   })
 }
 

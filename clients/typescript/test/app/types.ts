@@ -76,3 +76,11 @@ await client.transact({ then: [{ op: 'multiply', key: 'a' }] })
 
 // @ts-expect-error So are the codes.
 export const isMisspelt = (error: RaftClusterError) => error.code === 'forbiden'
+
+{
+  await using held = await client.lock('jobs')
+  await using lease = await client.leases.hold(10_000)
+  await using lead = await client.elections.campaign('scheduler', 'me')
+  await todos.put('a', { title: 'Tea', done: false }, { lease: lease.id, lock: lead, signal: held.lost })
+  for await (const job of client.subscription<Todo>('jobs').take()) job.again({ why: job.value.title + job.key })
+}

@@ -23,7 +23,7 @@ function scripted(...script) {
 
 const increment = value => ({ ...value, n: (value?.n ?? 0) + 1 })
 
-// JavaScript rounds A and B to the same number.
+// A double would round A and B to the same number.
 const [A, B, C] = ['9007199254740993', '9007199254740992', '12345678901234567891']
 for (const [name, before, change, after] of [
   [
@@ -61,6 +61,10 @@ for (const [name, before, change, after] of [
     it => ({ a: it.a.map(increment) }),
     `{"a":[{"id":${A},"x":1.0,"n":1},{"id":${C},"n":1}]}`,
   ],
+  ['a shorter array', `{"a":[${A},${B}]}`, it => void it.a.shift(), `{"a":[${B}]}`],
+  ['an assigned number', `{"a":${A},"b":${B}}`, it => void (it.b = it.a), `{"a":${A},"b":${A}}`],
+  ['a sum of bigints', `{"a":${A}}`, it => void (it.a += 2n), '{"a":9007199254740995}'],
+  ['moved decimals', '{"a":[1.10,2.50,3.0]}', it => void it.a.shift(), '{"a":[2.50,3.0]}'],
   ['an async function', '{"n":1}', async it => increment(it), '{"n":2}'],
 ]) {
   test(`an update stores only its change: ${name}`, async () => {
@@ -72,13 +76,6 @@ for (const [name, before, change, after] of [
 
 const failure = new SyntaxError('of the function')
 for (const [name, before, change, error] of [
-  ['can\'t tell which number is left', `{"a":[${A},${B}]}`, it => void it.a.shift(), RangeError],
-  [
-    'can\'t tell which object was copied',
-    `{"a":[{"id":${A}},{"id":${B}}]}`,
-    it => ({ a: it.a.map(increment) }),
-    RangeError,
-  ],
   ['gets a number', '{"n":1}', it => it.n++, TypeError],
   ['gets null', '{"n":1}', () => null, TypeError],
   ['gets the part that was assigned', '{"n":1}', it => it.address = { city: 'Oslo' }, TypeError],

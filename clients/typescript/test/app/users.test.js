@@ -77,16 +77,61 @@ test('calls in a browser share a run of currentToken, but none from before they 
 })
 
 test('a cached token goes with forgetToken, or after a refusal for lack of rights', async () => {
-  let user = 'ada'
-  const respond = token => subOf(token) === user ? ok() : problem(403, 'forbidden')
-  const { client, sent } = open(respond, { token: () => jwt(user) })
+  const tokens = [jwt('ada'), jwt('ada'), jwt('eve')]
+  const [first] = tokens
+  const respond = token => token === first ? problem(403, 'forbidden') : ok()
+  const { client, sent } = open(respond, { token: () => tokens.shift() })
   await client.kv.put('k', 'v')
-  user = 'bob'
-  await client.kv.put('k', 'v')
-  user = 'eve'
   client.forgetToken()
   await client.kv.put('k', 'v')
-  assert.deepEqual(sent, ['ada', 'ada', 'bob', 'eve'])
+  assert.deepEqual(sent, ['ada', 'ada', 'eve'])
+})
+
+for (const status of [401, 403]) {
+  test(`a write that gets ${status} is not sent with another subject's token`, async () => {
+    const users = ['ada', 'bob']
+    const respond = token => subOf(token) === 'ada' ? problem(status, 'x') : ok()
+    const { client, sent } = open(respond, { token: () => jwt(users.shift()) })
+    await assert.rejects(client.kv.put('k', 'v'), { code: 'signed-out', outcome: 'not-applied' })
+    await client.kv.put('k', 'v')
+    assert.deepEqual(sent, ['ada', 'bob'])
+  })
+}
+
+test('a feed ends when the callback token has named another subject', async () => {
+  const [users, { response, send }] = [['ada', 'bob'], feed()]
+  const { client } = open(() => response, { token: () => jwt(users.shift()) })
+  const events = client.follow()
+  send({ revision: 1, changes: [{ op: 'insert' }] })
+  await events.next()
+  await client.token(await client.token())
+  send({ revision: 2, changes: [{ op: 'insert' }] })
+  await assert.rejects(events.next(), { code: 'signed-out' })
+})
+
+for (const [name, before, after, between, continues] of [
+  ['a rotation of a plain token', 'a.1', 'b.2', () => undefined, true],
+  ['forgetToken and another plain token', 'a.1', 'b.2', client => client.forgetToken(), false],
+  ['a plain token in place of a JWT', jwt('ada'), 'b.2', () => undefined, false],
+  ['a JWT in place of a plain token', 'a.1', jwt('bob'), () => undefined, false],
+]) {
+  test(`a list ${continues ? 'continues' : 'ends'} after ${name}`, async () => {
+    let token = before
+    const fetch = async () => Response.json({ items: [{}], next: 'k' })
+    const { client } = open(undefined, { currentToken: () => token, fetch })
+    const rows = client.kv.list()
+    await rows.next()
+    between(client)
+    token = after
+    assert.equal(await rows.next().then(() => 'row', error => error.code), continues ? 'row' : 'signed-out')
+  })
+}
+
+test('a plain token\'s lock does not pass to the token after a sign-out', async () => {
+  let token = 'a.1'
+  const fetch = async () => Response.json({ fence: 1, lease: 1 })
+  const lock = await open(undefined, { currentToken: () => token, fetch }).client.lock('job', { ttl: 600_000 })
+  for (token of [null, 'b.2']) await assert.rejects(lock.release(), { code: 'signed-out' })
 })
 
 test('a write is never retried as another user', async () => {
@@ -236,8 +281,9 @@ test('a clock that is ahead costs one more renewal', async () => {
 
 test('a JWT whose key is unknown is replaced once', async () => {
   const unknown = () => problem(503, 'not-caught-up', { detail: 'the JWT\'s key is unknown', retryable: true })
-  const token = ({ rejected }) => jwt(rejected ? 'new' : 'old')
-  const { client, sent } = open(jwt => subOf(jwt) === 'old' ? unknown() : ok(), { token })
+  const old = jwt('ada')
+  const token = ({ rejected }) => rejected ? jwt('ada') : old
+  const { client, sent } = open(jwt => jwt === old ? unknown() : ok(), { token })
   await client.kv.get('k')
-  assert.deepEqual(sent, ['old', 'new'])
+  assert.deepEqual(sent, ['ada', 'ada'])
 })

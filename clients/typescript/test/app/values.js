@@ -13,6 +13,21 @@ class Sealed {
   get amount() { return this.#amount }
 }
 
+class Wallet {
+  owner = 'ada'
+  #cents = 5
+  balance() { return this.#cents }
+}
+
+/** Its private members hold no data of an instance. */
+class Colour {
+  static #count = 0
+  hex = '#fff'
+  get #isLight() { return this.hex === '#fff' }
+  #describe() { return this.#isLight ? 'light' : Colour.#count }
+  describe() { return this.#describe() }
+}
+
 class Id {
   #hex = 'c0ffee'
   toString() { return this.#hex }
@@ -32,7 +47,7 @@ export const SAMPLES = [
   ...['a', 'a/b ?#%+é😀', '\ufeff\u0000\ufffd'].map(text),
   { ...text('12'), number: 12 },
   ...[42, 4.5, 2 ** 53].map(number),
-  { value: 7n, text: '7', number: 7 },
+  { value: 7n, text: '7', json: 7, number: 7 },
   { value: true, text: 'true', json: true },
   { value: Object('boxed'), text: 'boxed', json: 'boxed' },
   { value: Object(3), text: '3', json: 3, number: 3 },
@@ -42,18 +57,18 @@ export const SAMPLES = [
   { value: new Date(time), json: time },
   { value: foreign(`new Date('${time}')`), json: time },
   { value: new Account(), json: { owner: 'ada' } },
+  { value: new Colour(), json: { hex: '#fff' } },
   { value: { kept: 1, absent: undefined, [Symbol('mark')]: 2 }, json: { kept: 1 } },
   { value: Object.assign(Object.create(null), { a: 1 }), json: { a: 1 } },
   { value: { [Symbol.toStringTag]: 'Money', cents: 5 }, json: { cents: 5 } },
   { value: foreign('{ a: [1, {}] }'), json: { a: [1, {}] } },
   { value: { toJSON: () => ({ a: 1 }), hidden: new Map() }, json: { a: 1 } },
   { value: { a: 1, one() {}, async two() {}, three: function () {} }, json: { a: 1 } },
-  ...[null, {}, { port: 80 }, ['a', null], ['a', {}], [['a'], 'b']].map(same),
-  ...[['a', 'b'], [256], [-1], [1.5]].map(value => ({ ...same(value), text: value.join() })),
-  { ...bytes([0, 255], 0, 255), json: [0, 255], text: '0,255' },
+  ...[null, {}, { port: 80 }, ['a', null], ['a', {}], [['a'], 'b'], ['a'], ['a', 'b'], [256], [-1], [1.5]].map(same),
+  { ...bytes([0, 255], 0, 255), json: [0, 255] },
   { ...bytes([]), json: [] },
-  { ...bytes(Buffer.from('hé'), 104, 195, 169), text: 'hé', json: { type: 'Buffer', data: [104, 195, 169] } },
-  { ...bytes(Buffer.of(255), 255), json: { type: 'Buffer', data: [255] } },
+  { ...bytes(Buffer.from('hé'), 104, 195, 169), text: 'hé' },
+  bytes(Buffer.of(255), 255),
   bytes(Uint8Array.of(1, 2, 3).subarray(1), 2, 3),
   bytes(Uint8Array.of(1).buffer, 1),
   bytes(Int8Array.of(-1), 255),
@@ -94,6 +109,10 @@ export const SAMPLES = [
     { toJSON: () => NaN },
     circular,
     new Sealed(),
+    new Wallet(),
+    new class extends Wallet {}(),
+    Object.assign(['a'], { total: 1 }),
+    { ...JSON.rawJSON('0.10000000000000000001') },
     Object.create({ inherited: 1 }),
   ].map(value => ({ value })),
   ...[Infinity, -Infinity].map(value => ({ value, number: value })),

@@ -1,0 +1,60 @@
+// Reads and writes JSON without rounding. An integer beyond 2^53 is a bigint. Any other number that a double would
+// change is a `JSON.rawJSON` object. Both are written back as they were read, and arithmetic on them throws.
+
+interface RawJson { rawJSON: string }
+
+/** TypeScript does not declare these yet, and some browsers lack them. */
+const engine = JSON as { rawJSON?: (text: string) => RawJson, isRawJSON?: (value: unknown) => boolean }
+
+export const isRawJson = (value: unknown) => engine.isRawJSON?.(value) ?? false
+
+/** A double holds every number of up to 15 digits whose exponent has up to two. */
+const LONG_NUMBER = /(?:^|[:,[])\s*(-?(?:[\d.]{16,}(?:e[+-]?\d+)?|[\d.]+e[+-]?\d{3,}))/gi
+const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/g
+const INTEGER = /^-?\d+$/
+
+const digitsOf = (number: string) => /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*|\./gi, ''))?.[0]
+
+/** All long integers count as too long, so that the ids in one column have one type. */
+function fitsDouble(text: string): boolean {
+  const number = Number(text)
+  if (INTEGER.test(text)) return Number.isSafeInteger(number)
+  return Number.isFinite(number) && digitsOf(text) === digitsOf(String(number))
+}
+
+/** It does not skip strings. */
+function findInexact(json: string): string | undefined {
+  for (const [, number = ''] of json.matchAll(LONG_NUMBER)) if (!fitsDouble(number)) return number
+  return undefined
+}
+
+/** Whether a deep copy has turned a raw number into an ordinary object. */
+export function isCopyOfRawJson(object: object): boolean {
+  const { rawJSON } = object as Partial<RawJson>
+  return typeof rawJSON === 'string' && findInexact(rawJSON) === rawJSON && Object.keys(object).length === 1
+}
+
+function raw(number: string): RawJson {
+  if (engine.rawJSON) return engine.rawJSON(number)
+  throw new RangeError(`The number ${number} would be rounded, because this JavaScript engine lacks JSON.rawJSON.`)
+}
+
+export function parseJson(json: string): unknown {
+  // A reviver makes parsing several times slower.
+  const inexact = findInexact(json) && findInexact(json.replace(STRING, '""'))
+  if (!inexact) return JSON.parse(json)
+  return JSON.parse(json, (_, value: unknown, context?: { source: string }) => {
+    if (!context) return raw(inexact)
+    if (typeof value !== 'number' || fitsDouble(context.source)) return value
+    return INTEGER.test(context.source) ? BigInt(context.source) : raw(context.source)
+  })
+}
+
+export function stringify(value: unknown): string {
+  try {
+    return JSON.stringify(value)
+  } catch {
+    // Only a value with a bigint pays for a replacer.
+    return JSON.stringify(value, (_, part: unknown) => typeof part === 'bigint' ? raw(String(part)) : part)
+  }
+}
