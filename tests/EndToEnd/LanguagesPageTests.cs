@@ -19,12 +19,12 @@ public sealed class LanguagesPageTests(SharedCluster shared) : SharedClusterTest
     [InlineData("python", "python3 main.py")]
     [InlineData("js", "node main.mjs")]
     [InlineData("go", "go run main.go")]
-    public async Task Program_passes_a_dead_node_and_error_pages_and_reads_its_write(string language, string command)
+    public async Task Program_passes_failing_nodes_with_a_row_and_a_transaction(string language, string command)
     {
         var words = command.Split(' ');
         var folders = Environment.GetEnvironmentVariable("PATH")!.Split(Path.PathSeparator);
         Assert.SkipUnless(folders.Any(folder => File.Exists(Path.Combine(folder, words[0]))), $"needs {words[0]}");
-        var code = Page.Read("docs/develop/languages.md").Text.Split($"```{language}\n")[1].Split("```")[0];
+        var code = Page.Read("docs/develop/languages.md").CodeBlocks().Single(block => block.Language == language).Code;
         using var directory = new TemporaryFolder();
         words[^1] = directory.Sub(words[^1]);
         await File.WriteAllTextAsync(words[^1], code, TestContext.Current.CancellationToken);
@@ -34,7 +34,7 @@ public sealed class LanguagesPageTests(SharedCluster shared) : SharedClusterTest
 
         var output = await Tool.RunAsync("env", [$"RAFT_ENDPOINTS={failing},{Cluster.Endpoints}", .. words]);
 
-        Assert.Equal("hello", output.Trim());
+        Assert.Equal("""{"balance":105}""", output.Trim());
         Assert.NotEmpty(Assert.Single(keys.Take(2).Distinct()));
     }
 

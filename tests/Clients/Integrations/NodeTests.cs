@@ -18,6 +18,8 @@ public abstract class NodeTests : IAsyncLifetime
 
     protected Uri Url => _node.Self.Url;
 
+    private protected TestNode Leader => _node;
+
     public async ValueTask InitializeAsync()
     {
         _node = await TestNode.LeaderAsync();
@@ -29,6 +31,23 @@ public abstract class NodeTests : IAsyncLifetime
         GC.SuppressFinalize(this);
         Client.Dispose();
         await _node.DisposeAsync();
+    }
+
+    /// <summary>Runs an endless loop until a check has passed. A failure of the loop ends the wait.</summary>
+    protected static async Task RunUntilAsync(Func<CancellationToken, Task> loop, Func<Task> check)
+    {
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
+        var running = loop(stop.Token);
+        try
+        {
+            await await Task.WhenAny(running, check());
+        }
+        finally
+        {
+            await stop.CancelAsync();
+        }
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => running);
     }
 
     /// <summary>Builds indexes until the result is disposed.</summary>

@@ -91,7 +91,7 @@ public sealed class ChaosCommandTests : IDisposable
             .ToLookup(block => block[0], block => block[^1]);
         var (wallet, diff) = (blocks["python"].First(), blocks["diff"].Single().Split('\n'));
         Write("wallet.py", wallet);
-        Write("test_wallet.py", blocks["python"].Last());
+        Write("test_wallet.py", blocks["python"].Skip(1).Single());
 
         await ExpectAsync(5, "but the balance is", "--", "python3", "test_wallet.py");
         Write("wallet.py", wallet.Replace(diff[0][1..], diff[1][1..], StringComparison.Ordinal));

@@ -4,9 +4,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Tests.Client.Examples;
 
-/// <summary>
-/// Every example of the client's documentation, compiled: a region each, which <see cref="ExampleTests"/> compares.
-/// </summary>
+/// <summary>The examples of the client's README and API documentation, which <c>ClientExampleTests</c> runs.</summary>
 internal static class ClientExamples
 {
     internal static async Task EnsureSchemaAsync(RaftClusterClient client)
@@ -25,10 +23,10 @@ internal static class ClientExamples
         #endregion
     }
 
-    internal static async Task StartAsync()
+    internal static async Task StartAsync(string first, string second)
     {
         #region start
-        using var client = new RaftClusterClient(new Uri("http://127.0.0.1:8001"), new Uri("http://127.0.0.1:8002"));
+        using var client = new RaftClusterClient(new Uri(/*"http://127.0.0.1:8001"*/first/**/), new Uri(/*"http://127.0.0.1:8002"*/second/**/));
         await client.PutAsync("config/web", """{"port":80}"""u8.ToArray());
         await client.Tables.EnsureSchemaAsync("users", new TableDefinition
         {
@@ -40,7 +38,7 @@ internal static class ClientExamples
         #endregion
     }
 
-    internal static async Task RowsAsync(RaftClusterClient client)
+    internal static async Task<InsertResult> RowsAsync(RaftClusterClient client)
     {
         #region rows
         var users = client.Table<User>("users");
@@ -51,7 +49,7 @@ internal static class ClientExamples
             Console.WriteLine($"{row.Key}: {row.Value.Name}");
         }
         #endregion
-        Assert.NotNull(made);
+        return made;
     }
 
     internal static async Task FollowAsync(
@@ -83,7 +81,7 @@ internal static class ClientExamples
         #endregion
     }
 
-    internal static async Task LeaseAsync(RaftClusterClient client)
+    internal static async Task LeaseAsync(RaftClusterClient client, Func<CancellationToken, Task> ServeAsync)
     {
         #region lease
         await using var lease = await client.Leases.HoldAsync(TimeSpan.FromSeconds(10));
@@ -121,15 +119,19 @@ internal static class ClientExamples
         #endregion
     }
 
-    internal static async Task SecureAsync(Uri node)
+    internal static async Task<string?> SecureAsync(Uri node, string ca, string token)
     {
         #region secure
-        using var client = new RaftClusterClient(new RaftClusterOptions { Endpoints = [node], AuthoritiesFile = "ca.crt", TokenFile = "billing.token" });
+        using var client = new RaftClusterClient(new RaftClusterOptions { Endpoints = [node], AuthoritiesFile = /*"ca.crt"*/ca/**/, TokenFile = /*"billing.token"*/token/**/ });
         #endregion
-        await client.GetAsync("config/web");
+        await client.PutAsync("port", "80"u8.ToArray());
+        return (await client.GetAsync("port")).Row?.Text;
     }
 
-    internal static async Task ElectionAsync(RaftClusterClient client, CancellationToken stopping)
+    internal static async Task ElectionAsync(
+        RaftClusterClient client,
+        Func<Fence, CancellationToken, Task> ScheduleAsync,
+        CancellationToken stopping)
     {
         #region election
         while (!stopping.IsCancellationRequested)
@@ -141,19 +143,14 @@ internal static class ClientExamples
         #endregion
     }
 
-    internal static void Services(IServiceCollection services)
+    internal static void Services(IServiceCollection services, string node)
     {
         #region services
-        services.AddRaftCluster(settings => settings.Endpoints.Add("http://10.0.0.1:8001"));
-        services.AddRaftCluster("billing", settings => settings.Endpoints.Add("http://10.1.0.1:8001"));
+        services.AddRaftCluster(settings => settings.Endpoints.Add(/*"http://10.0.0.1:8001"*/node/**/));
+        services.AddRaftCluster("billing", settings => settings.Endpoints.Add(/*"http://10.1.0.1:8001"*/node/**/));
         services.AddHealthChecks().AddRaftCluster().AddRaftCluster(client: "billing");
         #endregion
     }
-
-    private static Task ServeAsync(CancellationToken lost) => Task.Delay(Timeout.InfiniteTimeSpan, lost);
-
-    private static Task ScheduleAsync(Fence fence, CancellationToken lost) =>
-        fence.Number > 0 ? Task.Delay(Timeout.InfiniteTimeSpan, lost) : Task.CompletedTask;
 }
 
 internal sealed record Reading(string Sensor, byte[] Value);

@@ -1,35 +1,26 @@
 using System.Text.RegularExpressions;
 using System.Xml.Linq;
 using RaftCluster.Client;
+using RaftCluster.Tests.Documentation;
 
 namespace RaftCluster.Tests.Client.Examples;
 
-/// <summary>What the documentation shows is what was compiled, word for word; and what was compiled is shown.</summary>
+/// <summary>
+/// Each example in C# is a region of a file <c>*Examples.cs</c>, word for word, and a test runs it. Where a test needs
+/// its own address or file, the region has <c>/*shown*/real/**/</c>.
+/// </summary>
 public sealed partial class ExampleTests
 {
-    private static readonly string[] _pages =
-    [
-        "README.md",
-        "src/Client/README.md",
-        "docs/develop/dotnet.md",
-        "docs/develop/servers.md",
-        "docs/develop/sessions.md",
-        "src/Integrations/Caching/README.md",
-        "src/Integrations/Configuration/README.md",
-        "src/Integrations/DataProtection/README.md",
-        "src/Integrations/Locks/README.md",
-        "src/Integrations/Testing/README.md",
-    ];
+    private static readonly ILookup<bool, SourceFile> _sources = Repository
+        .Sources("tests/Clients")
+        .ToLookup(source => source.Path.EndsWith("Examples.cs", StringComparison.Ordinal));
 
-    private static readonly Dictionary<string, string> _compiled = Region()
-        .Matches(
-            string.Concat(
-                Directory
-                    .EnumerateFiles(Path.Combine(Repository.Root, "tests/Clients/Client/Examples"), "*Examples.cs")
-                    .Select(File.ReadAllText)
-            )
-        )
-        .ToDictionary(region => region.Groups["name"].Value, region => Flush(region.Groups["code"].Value));
+    private static readonly Dictionary<string, string> _compiled = _sources[true]
+        .SelectMany(source => Region().Matches(source.Text))
+        .ToDictionary(
+            region => region.Groups["name"].Value,
+            region => Flush(Replaced().Replace(region.Groups["code"].Value, "${shown}"))
+        );
 
     [Fact]
     public void Every_example_of_the_API_documentation_is_compiled()
@@ -60,6 +51,15 @@ public sealed partial class ExampleTests
         );
     }
 
+    [Fact]
+    public void Every_compiled_example_is_run() =>
+        Assert.Empty(
+            from source in _sources[true]
+            from Match region in Region().Matches(source.Text)
+            where !IsRun(source, region)
+            select $"no test runs the region '{region.Groups["name"].Value}' of {source.Path}"
+        );
+
     [Theory]
     [InlineData("AddRaftCluster")]
     [InlineData("LockClient.AcquireAsync")]
@@ -77,9 +77,25 @@ public sealed partial class ExampleTests
         select ((string)member.Attribute("name")!, Flush(code.Value));
 
     private static IEnumerable<(string Place, string Code)> InPages() =>
-        from page in _pages
-        from Match block in Block().Matches(File.ReadAllText(Path.Combine(Repository.Root, page)))
-        select (page, Flush(block.Groups["code"].Value));
+        from page in Page.WithPackages
+        from block in page.CodeBlocks()
+        where block is { Language: "csharp", WhyNotRun: null }
+        select (page.Path, Flush(block.Code));
+
+    /// <summary>A test must call the method around statements. A region of types needs other code that uses them.</summary>
+    private static bool IsRun(SourceFile source, Match region)
+    {
+        var types = DeclaredType().Matches(region.Value).Select(type => type.Groups["name"].Value).ToList();
+        if (types.Count > 0)
+        {
+            var rest = new SourceFile(source.Path, source.Text.Remove(region.Index, region.Length));
+            return types.TrueForAll(type => rest.Names(type) || _sources[false].Any(test => test.Names(type)));
+        }
+
+        var method = Method().Matches(source.Text[..region.Index])[^1].Groups["name"].Value;
+        var call = new Regex($@"\b{Path.GetFileNameWithoutExtension(source.Path)}\s*\.{method}\b");
+        return _sources[false].Any(test => call.IsMatch(test.Code));
+    }
 
     /// <summary>Without the indentation that all lines share, and empty lines around.</summary>
     private static string Flush(string code)
@@ -94,6 +110,12 @@ public sealed partial class ExampleTests
     [GeneratedRegex(@"#region (?<name>\w+)\n(?<code>.*?)\n\s*#endregion", RegexOptions.Singleline)]
     private static partial Regex Region();
 
-    [GeneratedRegex(@"^```csharp\n(?<code>.*?)^```", RegexOptions.Singleline | RegexOptions.Multiline)]
-    private static partial Regex Block();
+    [GeneratedRegex(@"/\*(?<shown>[^*]+)\*/.*?/\*\*/")]
+    private static partial Regex Replaced();
+
+    [GeneratedRegex(@"^ *internal .*?\b(?:class|record) (?<name>\w+)", RegexOptions.Multiline)]
+    private static partial Regex DeclaredType();
+
+    [GeneratedRegex(@"^    \w+ static .*? (?<name>\w+)\(", RegexOptions.Multiline)]
+    private static partial Regex Method();
 }

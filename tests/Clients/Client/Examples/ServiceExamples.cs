@@ -9,19 +9,20 @@ using RaftCluster.Testing;
 
 namespace RaftCluster.Tests.Client.Examples;
 
-/// <summary>The examples of the packages for services, compiled.</summary>
+/// <summary>The examples of the packages for services, which <c>ServiceExampleTests</c> runs.</summary>
 internal static class ServiceExamples
 {
-    internal static void All(string[] args)
+    internal static WebApplicationBuilder All(string[] args)
     {
         #region all
         var builder = WebApplication.CreateBuilder(args);
-        builder.Configuration.AddRaftCluster("config/app");     // RaftCluster.Extensions.Configuration
+        builder.Configuration.AddRaftCluster(/*"config/app"*/"config/app", source => source.KeepLocalCopy = false/**/);     // RaftCluster.Extensions.Configuration
         builder.Services.AddRaftClusterCache();                 // RaftCluster.Extensions.Caching
         builder.Services.AddRaftClusterLocks();                 // DistributedLock.RaftCluster
         builder.Services.AddHostedService<Cleaner>();           // runs on one instance at a time
         builder.Services.AddHealthChecks().AddRaftCluster();
         #endregion
+        return builder;
     }
 
     internal static void Keys(WebApplicationBuilder builder)
@@ -31,18 +32,18 @@ internal static class ServiceExamples
         #endregion
     }
 
-    internal static void Configuration(string[] args)
+    internal static async Task<string> ConfigurationAsync(string[] args, Func<WebApplication, Task<string>> visit)
     {
         #region configuration
         var builder = WebApplication.CreateBuilder(args);
-        builder.Configuration.AddRaftCluster("config/app");
+        builder.Configuration.AddRaftCluster(/*"config/app"*/"config/app", source => source.KeepLocalCopy = false/**/);
         var app = builder.Build();
         app.MapGet("/", (IConfiguration configuration) => configuration["Mail:Host"] ?? "not set");
-        app.Run();
+        /*app.Run()*/return await visit(app)/**/;
         #endregion
     }
 
-    internal static void Cache(string[] args)
+    internal static async Task<string> CacheAsync(string[] args, Func<WebApplication, Task<string>> visit)
     {
         #region cache
         var builder = WebApplication.CreateBuilder(args);
@@ -54,11 +55,11 @@ internal static class ServiceExamples
             await cache.SetStringAsync("greeting", "hello", whileInUse);
             return await cache.GetStringAsync("greeting");
         });
-        app.Run();
+        /*app.Run()*/return await visit(app)/**/;
         #endregion
     }
 
-    internal static void Locks(string[] args)
+    internal static async Task<string> LocksAsync(string[] args, Func<WebApplication, Task<string>> visit)
     {
         #region locks
         var builder = WebApplication.CreateBuilder(args);
@@ -70,11 +71,11 @@ internal static class ServiceExamples
             await client.PutAsync("jobs/nightly/state", "done"u8.ToArray(), new() { Fences = [held.GetFence()] });
             return held.GetFence().Number;
         });
-        app.Run();
+        /*app.Run()*/return await visit(app)/**/;
         #endregion
     }
 
-    internal static async Task TestingAsync()
+    internal static async Task<string?> TestingAsync()
     {
         #region testing
         await using var cluster = await TestCluster.StartAsync(nodes: 3);
@@ -83,6 +84,7 @@ internal static class ServiceExamples
         Console.WriteLine((await cluster.Client.GetAsync("greeting")).Row?.Text);
         await killed.RestartAsync();
         #endregion
+        return (await cluster.Client.GetAsync("greeting")).Row?.Text;
     }
 
     internal static async Task PatchAsync(TableClient<User> users, InsertResult made)
@@ -107,7 +109,7 @@ internal sealed class Cleaner(RaftClusterClient client) : SingleInstanceService(
 
     protected override async Task RunAsync(Fence fence, CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(TimeSpan.FromMinutes(1));
+        using var timer = new PeriodicTimer(/*TimeSpan.FromMinutes(1)*/TimeSpan.FromMilliseconds(50)/**/);
         while (await timer.WaitForNextTickAsync(cancellationToken))
         {
             await _client.DeletePrefixAsync("drafts/", new() { Fences = [fence] }, cancellationToken);

@@ -12,6 +12,17 @@ internal sealed partial record Page(string Path, string Text)
     /// <summary>The README, the pages beside it, and everything under <c>docs</c>.</summary>
     public static IReadOnlyList<Page> All { get; } = Of(Repository.Root);
 
+    /// <summary>Those, and the README of each package.</summary>
+    public static IEnumerable<Page> WithPackages =>
+        All.Concat(
+                from project in Repository.Projects()
+                let folder = System.IO.Path.GetRelativePath(Repository.Root, project.DirectoryName!).Replace('\\', '/')
+                where folder.StartsWith("src/", StringComparison.Ordinal)
+                where File.Exists(System.IO.Path.Combine(Repository.Root, folder, "README.md"))
+                select Read($"{folder}/README.md")
+            )
+            .Append(Read("clients/typescript/README.md"));
+
     /// <summary>The pages of a source tree, which may be that of an earlier release.</summary>
     public static List<Page> Of(string root) =>
         [
@@ -34,6 +45,16 @@ internal sealed partial record Page(string Path, string Text)
         from Match block in Block().Matches(Text)
         select new ShellBlock(Path, block.Groups["mark"].Value.Trim(), block.Groups["code"].Value);
 
+    /// <summary>Its blocks in any language, also the indented ones.</summary>
+    public IEnumerable<CodeBlock> CodeBlocks() =>
+        from Match block in AnyBlock().Matches(Text)
+        select new CodeBlock(
+            Path,
+            block.Groups["language"].Value,
+            block.Groups["mark"].Value.Trim(),
+            block.Groups["code"].Value
+        );
+
     /// <summary>The cells of each row of its tables, without those of the heads.</summary>
     public IEnumerable<string[]> Rows() =>
         from line in Text.Split('\n')
@@ -43,8 +64,25 @@ internal sealed partial record Page(string Path, string Text)
     [GeneratedRegex(@"^```sh(?<mark>[^\n]*)\n(?<code>.*?)^```", RegexOptions.Singleline | RegexOptions.Multiline)]
     private static partial Regex Block();
 
+    [GeneratedRegex(
+        @"^ *```(?<language>\w*)(?<mark>[^\n]*)\n(?<code>.*?)^ *```",
+        RegexOptions.Singleline | RegexOptions.Multiline
+    )]
+    private static partial Regex AnyBlock();
+
     [GeneratedRegex(@"(?<!\\)\|")]
     private static partial Regex Cell();
+}
+
+/// <summary>Code that a page shows.</summary>
+/// <param name="Page">The page.</param>
+/// <param name="Language">The first word behind the backticks.</param>
+/// <param name="Mark">Everything behind that.</param>
+/// <param name="Code">The code.</param>
+internal sealed record CodeBlock(string Page, string Language, string Mark, string Code)
+{
+    /// <summary>Why no test can run it, as in <c>```csharp not run: needs an app host</c>; otherwise null.</summary>
+    public string? WhyNotRun => Mark.Split(':', 2) is ["not run", var reason] ? reason.Trim() : null;
 }
 
 /// <summary>Commands that a page shows.</summary>
