@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 
 namespace RaftCluster.Client;
 
-/// <summary>Merges the versions of a row with the caller's function, and keeps the fields that its type lacks.</summary>
+/// <summary>Merges a row's versions with the caller's function, and keeps the fields that its type lacks.</summary>
 internal static class VersionMerge
 {
     /// <summary>

@@ -69,6 +69,12 @@ internal static class AbsentFields
 
         foreach (var (name, value) in fields)
         {
+            var property = shape.Property(fields, name);
+            if (property is not null && IsHidden(property, found))
+            {
+                continue;
+            }
+
             var (read, storedName) = ((found as JsonObject)?[name], shape.NameIn(target, name));
             if (
                 storedName is not null
@@ -78,8 +84,7 @@ internal static class AbsentFields
                 isPartial |= Complete(target[storedName], value, read, shape.Field(fields, name), byLevel);
             }
             else if (
-                shape.Property(fields, name) is { } property
-                && !IsHidden(property, found)
+                property is not null
                 && (
                     found is null
                     || !JsonNode.DeepEquals(read, value)

@@ -10,7 +10,7 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class RowMapper<T>
 {
-    private readonly JsonTypeInfo _type;
+    private readonly JsonTypeInfo<T> _type;
 
     internal RowMapper(JsonTypeInfo<T> type)
     {

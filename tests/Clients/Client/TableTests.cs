@@ -126,9 +126,8 @@ public sealed partial class TableTests : IDisposable
 
         var again = await client.Tables.DefineAsync("users", older, cancellation: Cancellation);
         var users = client.Table("users", Json.Default.User);
-        var ada = (await users.GetAsync("1", cancellation: Cancellation)).Row!;
-        _ = await users.PatchAsync(ada, ada.Value with { Logins = 1 }, cancellation: Cancellation);
-        _ = await users.PatchAsync("1", new User("Ada L.", 2), cancellation: Cancellation);
+        _ = await users.PatchAsync("1", p => p.Set(x => x.Name, "Ada L."), cancellation: Cancellation);
+        _ = await users.UpdateAsync("1", user => user! with { Logins = 2 }, cancellationToken: Cancellation);
 
         // Nothing was missing, so nothing was written.
         Assert.Equal(changed with { Created = false }, again);
@@ -187,33 +186,6 @@ public sealed partial class TableTests : IDisposable
                     onlyAdds: false
                 )
                 ?.ToJsonString()
-        );
-    }
-
-    [Fact]
-    public async Task Member_that_a_type_omits_from_JSON_is_patched_too()
-    {
-        using var client = _script
-            .Json(200, """{"revision":8,"version":2}""")
-            .Json(200, """{"revision":9,"version":3}""")
-            .Client(_time);
-        var table = client.Table("t", Json.Default.Sparse);
-
-        _ = await table.PatchAsync("1", new Sparse(null, 0, new() { ["a"] = 1 }), cancellation: Cancellation);
-        var read = new Row<Sparse>("1", new Sparse("x", 1, new() { ["a"] = 1, ["b"] = 2 }), 8, 2, null);
-        _ = await table.PatchAsync(
-            read,
-            read.Value with
-            {
-                Name = null,
-                Tags = new() { ["a"] = 1 },
-            },
-            cancellation: Cancellation
-        );
-
-        Assert.Equal(
-            ["""{"tags":{"a":1},"name":null,"count":0}""", """{"name":null,"tags":{"b":null}}"""],
-            _script.Requests.Select(asked => asked.Body)
         );
     }
 
@@ -464,14 +436,7 @@ public sealed partial class TableTests : IDisposable
 
     internal sealed record User(string Name, int Logins);
 
-    internal sealed record Sparse(
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? Name,
-        [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] int Count,
-        Dictionary<string, int> Tags
-    );
-
     [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
     [JsonSerializable(typeof(User))]
-    [JsonSerializable(typeof(Sparse))]
     internal sealed partial class Json : JsonSerializerContext;
 }

@@ -212,14 +212,14 @@ public sealed class NamedPatchTests : AccountTests
     }
 
     [Fact]
-    public async Task Manuals_patches_follow_one_with_a_target_typed_value()
+    public async Task Manuals_patches_change_only_what_they_name()
     {
         await StoreAsync("{}");
         await Client.Tables.DefineAsync("customers", new TableDefinition(), cancellation: Cancellation);
         await Client.Table("customers").PutAsync("ben", "{}"u8.ToArray(), null, Cancellation);
         var orders = Client.Table("t", ShopJson.Default.Order);
 
-        await orders.PatchAsync("1", new("ada", DateTimeOffset.UnixEpoch, 1), null, Cancellation);
+        await orders.PutAsync("1", new("ada", DateTimeOffset.UnixEpoch, 1), null, Cancellation);
         await TableExamples.CorrectAsync(Client, orders, "1");
 
         Assert.Equal(

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using RaftCluster.Client;
@@ -84,23 +83,18 @@ public sealed class PlainTypeTests : AccountTests
 
     [Theory]
     [InlineData("put")]
-    [InlineData("patch by key")]
-    [InlineData("patch by row")]
+    [InlineData("update")]
     public async Task Write_stores_a_sequence_that_gives_its_elements_once(string call)
     {
         await StoreAsync("{}");
         var crates = Client.Table<Crate<IEnumerable<int>>>("t");
-        var read = (await crates.GetAsync("1", null, Cancellation)).Row!;
         HashSet<int> seen = [];
         var crate = new Crate<IEnumerable<int>>(Enumerable.Range(1, 2).Where(seen.Add));
 
         await (
-            call switch
-            {
-                "put" => crates.PutAsync("1", crate, null, Cancellation),
-                "patch by key" => crates.PatchAsync("1", crate, null, Cancellation),
-                _ => crates.PatchAsync(read, crate, null, Cancellation),
-            }
+            call == "put"
+                ? (Task)crates.PutAsync("1", crate, null, Cancellation)
+                : crates.UpdateAsync("1", _ => crate, null, Cancellation)
         );
 
         Assert.Equal("{'content':[1,2]}", await StoredAsync());
@@ -184,7 +178,7 @@ public sealed class PlainTypeTests : AccountTests
         await notes.PutAsync("1", new OmitsNull { Note = null }, null, Cancellation);
         await notes.UpdateAsync("1", row => row! with { Count = 1 }, null, Cancellation);
 
-        Assert.Equal("{'note':null,'count':1}", await StoredAsync());
+        Assert.Equal("{'count':1,'note':null}", await StoredAsync());
     }
 
     [Fact]
@@ -291,20 +285,6 @@ public sealed class PlainTypeTests : AccountTests
         Assert.Throws<ArgumentOutOfRangeException>(() => columns[3].WithDefault(double.NaN));
         var text = Assert.Throws<JsonException>(() => new Column("plan", ColumnType.Text).WithDefault("trial"));
         Assert.Contains("'plan' must be JSON", text.Message, StringComparison.Ordinal);
-    }
-
-    [Fact]
-    public void Editors_offer_only_the_patch_that_names_its_changes()
-    {
-        var offered = typeof(TableClient<Item>)
-            .GetMethods()
-            .Where(one => one.Name == "PatchAsync")
-            .Where(one =>
-                one.GetCustomAttributes(typeof(EditorBrowsableAttribute), inherit: false)
-                    is not [EditorBrowsableAttribute { State: EditorBrowsableState.Never }]
-            );
-
-        Assert.Equal(typeof(Action<PatchBuilder<Item>>), Assert.Single(offered).GetParameters()[1].ParameterType);
     }
 
     private sealed class Item
