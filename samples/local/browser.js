@@ -15,15 +15,21 @@ export async function eventually (read, expected = true) {
   assert.deepEqual(actual, expected)
 }
 
-/** Runs a test on a sample whose JWTs last five seconds. `open` signs a user in, in a browser of its own. */
-export async function testSample (sample, options, test) {
+/** Returns nothing, and says so, on a machine without Chromium. */
+export function launchBrowser () {
   const usual = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome']
   const executablePath = process.env.CHROMIUM ?? usual.find(path => existsSync(path))
-  if (!executablePath) return console.log('skipped: no Chromium was found; install it, or name its program in CHROMIUM')
+  if (executablePath) return chromium.launch({ executablePath, timeout: TIMEOUT })
+  console.log('skipped: no Chromium was found; install it, or name its program in CHROMIUM')
+}
 
-  const app = await startApp(sample, { ...options, lifetime: 5 })
+/** Runs a test on a sample whose JWTs last five seconds. `open` signs a user in, in a browser of its own. */
+export async function testSample (sample, options, test) {
+  const browser = await launchBrowser()
+  if (!browser) return
+
   const errors = []
-  let browser
+  let app
   async function open (name, path = '/') {
     const page = await (await browser.newContext({ ignoreHTTPSErrors: true })).newPage()
     page.setDefaultTimeout(TIMEOUT)
@@ -35,11 +41,11 @@ export async function testSample (sample, options, test) {
   }
 
   try {
-    browser = await chromium.launch({ executablePath, timeout: TIMEOUT })
+    app = await startApp(sample, { ...options, lifetime: 5 })
     await test(app, open)
     assert.deepEqual(errors, [])
   } finally {
-    await browser?.close()
-    await app.stop()
+    await browser.close()
+    await app?.stop()
   }
 }

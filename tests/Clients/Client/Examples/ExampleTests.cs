@@ -82,7 +82,7 @@ public sealed partial class ExampleTests
         where block is { Language: "csharp", WhyNotRun: null }
         select (page.Path, Flush(block.Code));
 
-    /// <summary>A test must call the method around statements. A region of types needs other code that uses them.</summary>
+    /// <summary>A test must call the method around statements. Other code must use a region's types.</summary>
     private static bool IsRun(SourceFile source, Match region)
     {
         var types = DeclaredType().Matches(region.Value).Select(type => type.Groups["name"].Value).ToList();
