@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
+using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
@@ -9,6 +10,12 @@ namespace RaftCluster.Client;
 /// <remarks>In each method, <c>typed</c> is <c>stored</c> as the type writes it after reading it.</remarks>
 internal static class DroppedFields
 {
+    private static readonly ConditionalWeakTable<JsonTypeInfo, StrongBox<bool>> _mayLeaveUnread = [];
+
+    /// <summary>False for most types, whose reads then need no <see cref="FindUnread"/>.</summary>
+    internal static bool MayLeaveUnread(JsonTypeInfo type) =>
+        _mayLeaveUnread.GetValue(type, static root => new(HasUnreadable(new(root), []))).Value;
+
     /// <summary>The path of a value that is lost if <c>typed</c> replaces <c>stored</c>; null for none.</summary>
     internal static string? FindErased(JsonNode? stored, JsonNode? typed, JsonShape shape) =>
         Find(stored, typed, shape).FirstOrDefault(static one => one.Unread is null || IsBlank(one.Read))?.Path;
@@ -17,13 +24,53 @@ internal static class DroppedFields
     /// The path of a value that the type has a property for, but has not read; null for none. A computed property also
     /// differs from its stored value once a patch has changed its inputs, and that is no loss.
     /// </summary>
-    internal static string? FindUnread(JsonNode? stored, JsonNode? typed, JsonShape shape) =>
+    /// <remarks>
+    /// A constructor may compute a read-only property from its arguments too. Unless the row is to be changed, such a
+    /// property counts only if it was left blank.
+    /// </remarks>
+    internal static string? FindUnread(JsonNode? stored, JsonNode? typed, JsonShape shape, bool isToBeChanged) =>
         Find(stored, typed, shape)
-            .FirstOrDefault(static one =>
+            .FirstOrDefault(one =>
                 one.Unread is { } property
-                && (HoldsData(property) || (one.Stored is not JsonValue && !IsBlank(one.Stored) && IsBlank(one.Read)))
+                && (
+                    IsBlank(one.Read) && !IsBlank(one.Stored)
+                        ? HoldsData(property) || one.Stored is not JsonValue
+                        : HoldsData(property) && (isToBeChanged || !one.HasArguments)
+                )
             )
             ?.Path;
+
+    private static bool HasUnreadable(JsonShape shape, HashSet<Type> seen)
+    {
+        if (shape.Type is not { } type || !seen.Add(type.Type))
+        {
+            return false;
+        }
+
+        var written = type.Properties.Where(static one => one is { Get: not null, CustomConverter: null });
+        List<Type?> parts = [type.ElementType, .. written.Select(static one => one.PropertyType)];
+        if (type.PolymorphismOptions is { } hierarchy)
+        {
+            parts.AddRange(hierarchy.DerivedTypes.Select(static one => one.DerivedType));
+        }
+
+        if (type is { Kind: JsonTypeInfoKind.Union, UnionCases: { } cases })
+        {
+            parts.AddRange(cases.Select(static one => one.CaseType));
+        }
+
+        // A context can't fill the private list or object that a getter returns.
+        return type.Properties.Any(one =>
+                one is { Get: not null, Set: null, AssociatedParameter: null }
+                && (
+                    HoldsData(one)
+                    || (
+                        type.Options.TypeInfoResolver is JsonSerializerContext
+                        && shape.Of(one.PropertyType).Type is { Kind: not JsonTypeInfoKind.None }
+                    )
+                )
+            ) || parts.Exists(part => HasUnreadable(shape.Of(part), seen));
+    }
 
     private static bool HoldsData(JsonPropertyInfo property) =>
         property.AttributeProvider switch
@@ -66,7 +113,7 @@ internal static class DroppedFields
 
             if (shape.NameIn(known, name) is not { } knownName)
             {
-                yield return new(value!, Unread: null, Read: null);
+                yield return new(value!, Unread: null, Read: null, HasArguments: false);
             }
             else if (
                 property is { Set: null, AssociatedParameter: null }
@@ -75,7 +122,10 @@ internal static class DroppedFields
                 && JsonNode.DeepEquals(ReadWithout(name)?[knownName], typed[knownName])
             )
             {
-                yield return new(value!, property, known[knownName]);
+                var hasArguments = shape.Type!.Properties.Any(static one =>
+                    one.AssociatedParameter is { IsMemberInitializer: false }
+                );
+                yield return new(value!, property, known[knownName], hasArguments);
             }
             else
             {
@@ -99,7 +149,8 @@ internal static class DroppedFields
     /// <param name="Stored">The stored value.</param>
     /// <param name="Unread">Its property, which has no setter; null if the type does not write the field.</param>
     /// <param name="Read">The value that this property has instead.</param>
-    private sealed record Dropped(JsonNode Stored, JsonPropertyInfo? Unread, JsonNode? Read)
+    /// <param name="HasArguments">Whether a read passes other fields to the constructor of its object.</param>
+    private sealed record Dropped(JsonNode Stored, JsonPropertyInfo? Unread, JsonNode? Read, bool HasArguments)
     {
         internal string Path => Stored.GetPath();
     }

@@ -58,10 +58,7 @@ internal sealed class PatchPath
             { } converter
         )
         {
-            return JsonSerializer.SerializeToUtf8Bytes(
-                value,
-                JsonMetadataServices.CreateValueInfo<TValue>(_options, converter)
-            );
+            return Checked(value, JsonMetadataServices.CreateValueInfo<TValue>(_options, converter));
         }
 
         // A property's number handling applies to numbers and their collections, but not inside objects.
@@ -69,9 +66,13 @@ internal sealed class PatchPath
             _numbers is { } numbers && (_shape.Element.Type ?? _shape.Type)?.Kind is JsonTypeInfoKind.None
                 ? new JsonSerializerOptions(_options) { NumberHandling = numbers }
                 : _options;
-        var type = options.GetTypeInfo(_declared);
-        var json = JsonSerializer.SerializeToUtf8Bytes(typed, type);
-        ReadBack.Check(typed, json, json, type);
+        return Checked(typed, options.GetTypeInfo(_declared));
+    }
+
+    private static byte[] Checked(object? value, JsonTypeInfo type)
+    {
+        var json = JsonSerializer.SerializeToUtf8Bytes(value, type);
+        ReadBack.Check(value, json, json, type);
         return json;
     }
 

@@ -21,12 +21,18 @@ internal sealed class RowMapper<T>
     internal JsonShape Shape => new(_type);
 
     /// <summary>Reads a row. An exception names the key, if there is one.</summary>
+    /// <exception cref="NotSupportedException">The type can't read the stored value of a property.</exception>
     internal T Read(ReadOnlySpan<byte> json, string? key)
     {
         try
         {
             var value = TypedJson.Read(json, _type) ?? throw new JsonException("The value is JSON null.");
             Spelling.Check(json, _type);
+            if (DroppedFields.MayLeaveUnread(_type))
+            {
+                RejectUnread(JsonNode.Parse(json), TypedJson.Node(value, _type), isToBeChanged: false);
+            }
+
             return (T)value;
         }
         catch (JsonException error) when (key is not null)
@@ -57,9 +63,8 @@ internal sealed class RowMapper<T>
         // The change may modify the value in place, so serialize it first.
         var value = Read(json, key);
         var (stored, before) = (JsonNode.Parse(json)!.AsObject(), Columns(value));
-        return DroppedFields.FindUnread(stored, before, Shape) is { } path
-            ? throw ReadBack.Unreadable(typeof(T), path)
-            : new(value, stored, before);
+        RejectUnread(stored, before, isToBeChanged: true);
+        return new(value, stored, before);
     }
 
     /// <summary>A value as the caller's serializer writes it.</summary>
@@ -152,6 +157,14 @@ internal sealed class RowMapper<T>
                 + "type that lacks it a [JsonExtensionData] property, or make the change with a table's PatchAsync "
                 + "and Set."
         );
+
+    private void RejectUnread(JsonNode? stored, JsonNode? typed, bool isToBeChanged)
+    {
+        if (DroppedFields.FindUnread(stored, typed, Shape, isToBeChanged) is { } path)
+        {
+            throw ReadBack.Unreadable(typeof(T), path);
+        }
+    }
 
     private JsonObject Complete(JsonObject row, JsonObject wanted, JsonObject before)
     {

@@ -110,6 +110,11 @@ public sealed partial class RowMapperTests
         }
     }
 
+    internal sealed record Position(int Price, int Count)
+    {
+        public int Total { get; } = Price * Count;
+    }
+
     internal record Animal(string Name);
 
     internal sealed record Dog(string Name, string Breed) : Animal(Name);
@@ -130,6 +135,7 @@ public sealed partial class RowMapperTests
     [JsonSerializable(typeof(Counter))]
     [JsonSerializable(typeof(Wallet))]
     [JsonSerializable(typeof(Post))]
+    [JsonSerializable(typeof(Position))]
     [JsonSerializable(typeof(Animal))]
     [JsonSerializable(typeof(Basket))]
     internal sealed partial class TypesJson : JsonSerializerContext;

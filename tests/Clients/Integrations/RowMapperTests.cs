@@ -110,6 +110,29 @@ public sealed partial class RowMapperTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData(Context)]
+    [InlineData(ShortContext)]
+    public async Task Context_rejects_a_read_that_would_skip_a_stored_value(string metadata)
+    {
+        await _node.SendAsync("PUT", "/v1/tables/t/rows/1", """{"balance":70,"tags":["a"]}""");
+        await _replica.SyncAsync(Cancellation);
+
+        await RejectAsync<Wallet>();
+        await RejectAsync<Post>();
+
+        async Task RejectAsync<T>()
+        {
+            var (table, type) = (TableOf<T>(metadata, "t"), TypeOf<T>(metadata));
+            var inEvent = new RowValue((await table.Rows.GetAsync("1", null, Cancellation)).Row!.Value, null);
+            await Assert.ThrowsAsync<NotSupportedException>(() => GetAsync(table, "1"));
+            await Assert.ThrowsAsync<NotSupportedException>(() =>
+                _replica.Table("t", type).GetAsync("1", Cancellation)
+            );
+            Assert.Throws<NotSupportedException>(() => (object?)inEvent.As(type));
+        }
+    }
+
+    [Theory]
     [InlineData(Reflection)]
     [InlineData(Context)]
     [InlineData(ShortContext)]
@@ -189,6 +212,14 @@ public sealed partial class RowMapperTests : IAsyncLifetime
         await TableOf<Counter>(Context, "t").UpdateAsync("1", x => x!.Add(1), null, Cancellation);
 
         Assert.Equal(6, (await GetAsync(TableOf<Counter>(Context, "t"), "1")).Count);
+    }
+
+    [Fact]
+    public async Task Context_reads_a_row_whose_constructor_derives_another_value()
+    {
+        await _node.SendAsync("PUT", "/v1/tables/t/rows/1", """{"price":2,"count":3,"total":4}""");
+
+        Assert.Equal(6, (await GetAsync(TableOf<Position>(Context, "t"), "1")).Total);
     }
 
     private static Func<RowMapperTests, string, Task> Sample<T>(Func<T> create, Func<T, T> change) =>
