@@ -135,6 +135,13 @@ export async function* follow<T>(
 
       // A newer node may send other notices.
       if (!('revision' in line) || (line.event ?? 'progress') as string !== 'progress') continue
+
+      // The user may have left while the app was busy with the last event. The next request tells.
+      if (!line.event && await owner.findObstacle()) {
+        next ??= line.revision
+        isNodeFine = true
+        break
+      }
       failures = 0
       const changes = (line.event ? [] : line.changes) as Change<T>[]
       const wasInSnapshot = next === 0

@@ -154,6 +154,15 @@ for (const next of [null, jwt('bob')]) {
   })
 }
 
+test('a feed shows no event that arrived before its user left', async () => {
+  let user = jwt('ada')
+  const lines = [1, 2].map(revision => `${JSON.stringify({ revision, changes: [{ op: 'insert' }] })}\n`).join('')
+  const events = open(() => new Response(lines), { currentToken: () => user }).client.follow()
+  await events.next()
+  user = jwt('bob')
+  await assert.rejects(events.next(), { code: 'signed-out' })
+})
+
 const throwing = () => Promise.reject(new Error('login required'))
 
 for (const option of ['token', 'currentToken']) {
