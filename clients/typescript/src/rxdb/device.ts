@@ -15,8 +15,8 @@ export interface Device {
   resync(): void
   /** Loads what the adapter has stored. It fails if the collection belongs to other rows. */
   load(): Promise<void>
-  /** What schema migrations have done to a document, given RxDB's record of its row. */
-  migrated(id: string, assumed?: Row): Migrated | undefined
+  /** What schema migrations have done to these documents. */
+  migrated(ids: string[]): Promise<Map<string, Migrated | undefined>>
   onRefused(refusal: Refusal, doc: Doc): unknown
 }
 
@@ -26,7 +26,7 @@ export function rowOf({ collection }: Pick<Device, 'collection'>, doc: Row | und
   if (!doc || doc._deleted) return null
   const { [collection.schema.primaryPath]: id, _deleted, ...row } = doc
 
-  // A migration adds this member also where the schema has no attachments.
+  // RxDB's migrations may add this member also where the schema has no attachments.
   if (!collection.schema.jsonSchema.attachments) delete row._attachments
   return row
 }

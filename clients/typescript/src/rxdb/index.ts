@@ -125,7 +125,7 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
       await checkRows()
       await loadStores()
     },
-    migrated: (id, assumed) => migrations.of(id, assumed),
+    migrated: ids => migrations.of(ids),
     replication: () => replication,
     resync: () => stream$.next('RESYNC'),
     state() {

@@ -1,6 +1,7 @@
 // RxDB migrates its record of the cluster's rows with the documents, and leaves the adapter's notes as they are. So the
 // adapter copies both before a migration. The next replication migrates the notes, and keeps what has changed.
-import { deepEqual, getAssumedMasterState, normalizeMangoQuery, prepareQuery, type RxCollection } from 'rxdb'
+import { deepEqual, getAssumedMasterState, getPrimaryKeyOfInternalDocument, normalizeMangoQuery } from 'rxdb'
+import { INTERNAL_CONTEXT_MIGRATION_STATUS, prepareQuery, type RxCollection } from 'rxdb'
 import { migrateDocumentData, RxMigrationState } from 'rxdb/plugins/migration-schema'
 import { type Device, docOf, rowOf } from './device.js'
 import { differencesOf, restore } from './rebase.js'
@@ -15,13 +16,23 @@ interface Before {
   note?: Note
 }
 
-type Entry = Migrated & { before?: Before }
+interface Entry extends Migrated {
+  /** The schema's version that the differences lead to. */
+  version?: number
+  before?: Before
+}
+
+/** The migration to a version, and when it ended. The time is 0 if there was none. */
+interface Migration {
+  version: number
+  time: number
+}
 
 // RxDB has no hook for this. The method runs in the one tab that migrates, before anything is copied.
 const { prototype } = RxMigrationState
 const openStorages = Reflect.get(prototype, 'getConnectedStorageInstances')
-prototype.getConnectedStorageInstances = async function () {
-  const storages = await openStorages.call(this)
+prototype.getConnectedStorageInstances = async function (...options) {
+  const storages = await openStorages.apply(this, options)
   for (const { oldStorage } of storages) await record(this.collection as RxCollection<Row>, oldStorage as MetaInstance)
   return storages
 }
@@ -38,24 +49,39 @@ async function record(collection: RxCollection<Row>, metaInstance: MetaInstance)
   const [entries, notes] = [new Store<Entry>('m', () => state), new Store<Note>('n', () => state)]
   await Promise.all([entries.load(), notes.load()])
   const { documents } = await metaInstance.query(prepareQuery(schema, normalizeMangoQuery(schema, { selector: {} })))
-  const synced = new Map(documents.filter(one => one.isCheckpoint === '0').map(one => [one.itemId, one.docData as Doc]))
+  const synced = new Map(documents.filter(one => one.isCheckpoint === '0').map(one => [one.itemId, one]))
+  const last = await lastMigration(collection, schema.version)
   for (const id of new Set([...synced.keys(), ...notes.entries().map(([id]) => id)])) {
-    const entry = entries.get(id) ?? unrecorded(collection, synced.get(id)) ?? { differences: [] }
-    const before = { version: schema.version, assumed: rowOf({ collection }, synced.get(id)), note: notes.get(id) }
-    entries.set(id, { before, ...entry })
+    const [entry, stored] = [entries.get(id), synced.get(id)]
+    if (entry?.before) continue
+    const assumed = rowOf({ collection }, stored?.docData as Doc | undefined)
+    const before = { version: schema.version, assumed, note: notes.get(id) }
+    entries.set(id, { differences: [], ...knownOf(entry, stored?._meta.lwt, last), before })
   }
   await entries.save()
 }
 
-/** A migration that ran without this module has left `_attachments` in RxDB's record of the row. */
-function unrecorded({ schema }: RxCollection<Row>, assumed: Row | undefined): Entry | undefined {
-  return assumed?._attachments && !schema.jsonSchema.attachments ? { differences: [], isPartial: true } : undefined
+async function lastMigration({ database, name }: RxCollection<Row>, version: number): Promise<Migration> {
+  const id = getPrimaryKeyOfInternalDocument(`${name}-v-${version}`, INTERNAL_CONTEXT_MIGRATION_STATUS)
+  const [status] = await database.internalStore.findDocumentsById([id], false)
+  return { version, time: status?._meta.lwt ?? 0 }
+}
+
+/**
+ * A migration that ran without this module has left no entry, or that of an earlier one.
+ * @param writtenAt When RxDB last wrote its record of the row. A migration keeps that time.
+ */
+function knownOf(entry: Entry | undefined, writtenAt: number | undefined, last: Migration): Migrated | undefined {
+  if (entry?.version === last.version) return entry
+  if (!entry && (writtenAt ?? Infinity) >= last.time) return undefined
+  return { differences: entry?.differences ?? [], isPartial: true }
 }
 
 /** What schema migrations have changed in each document, until a pull replaces it. */
 export class Migrations {
   readonly #device: Device
   readonly #entries: Store<Entry>
+  #last: Migration = { version: 0, time: 0 }
 
   constructor(device: Device) {
     this.#device = device
@@ -65,13 +91,15 @@ export class Migrations {
   /** Finishes a migration. The notes must be loaded, and nothing may be pushed or pulled before it returns. */
   async load(): Promise<void> {
     const device = this.#device
+    const { version } = device.collection.schema
+    this.#last = await lastMigration(device.collection, version)
     await this.#entries.load()
     const open = this.#entries.entries().flatMap(([id, { before, ...earlier }]) =>
       before ? [{ id, before, earlier }] : [])
     const synced = open.length > 0 ? await getAssumedMasterState(device.state(), open.map(({ id }) => id)) : {}
     for (const { id, before, earlier } of open) {
       const differences = await this.#finish(id, before, earlier, synced[id]?.docData)
-      this.#entries.set(id, { ...earlier, differences })
+      this.#entries.set(id, { ...earlier, differences, version })
     }
 
     // An entry that still has `before` migrates its note again, with the same result.
@@ -79,9 +107,11 @@ export class Migrations {
     await this.#entries.save()
   }
 
-  /** @param assumed RxDB's record of the cluster's row. */
-  of(id: string, assumed?: Row): Migrated | undefined {
-    return this.#entries.get(id) ?? unrecorded(this.#device.collection, assumed)
+  async of(ids: string[]): Promise<Map<string, Migrated | undefined>> {
+    const last = this.#last
+    if (last.time === 0) return new Map()
+    const synced = await getAssumedMasterState(this.#device.state(), ids)
+    return new Map(ids.map(id => [id, knownOf(this.#entries.get(id), synced[id]?.metaDocument._meta.lwt, last)]))
   }
 
   /** A pull has replaced the document. What a failed save leaves applies only to the values that it names. */

@@ -169,10 +169,11 @@ export class Puller {
   async #reportLost(rows: Rows): Promise<void> {
     const device = this.#device
     const synced = await getAssumedMasterState(device.state(), [...rows.keys()])
+    const migrations = await device.migrated([...rows.keys()])
     for (const [id, { row, isGone }] of rows) {
       const doc = synced[id]?.docData
       if (!doc || device.notes.get(id)?.refusal) continue
-      const [shown, migrated] = [rowOf(device, doc), device.migrated(id)]
+      const [shown, migrated] = [rowOf(device, doc), migrations.get(id)]
       const stored = rowOf(device, docOf(device, id, row, isGone))
       if (deepEqual(shown, stored) || (shown && migrated && deepEqual(restore(shown, migrated), stored))) continue
       const detail = 'the cluster was restored, and has another version of this document or none'

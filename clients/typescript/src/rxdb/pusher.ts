@@ -97,8 +97,8 @@ export class Pusher {
         const note = notes.get(id)
         return note?.refusal ? [{ id, note }] : []
       })
-      const refusals = await this.#write(drafts.map(({ id, note: { base = null, doc, isInDoubt } }) =>
-        ({ id, base, value: rowOf(device, doc), isInDoubt: isAutomatic && isInDoubt, migrated: device.migrated(id) })))
+      const refusals = await this.#write(drafts.map(({ id, note }) =>
+        ({ id, base: note.base ?? null, value: rowOf(device, note.doc), isInDoubt: isAutomatic && note.isInDoubt })))
       const results = drafts.map(({ id, note }) => ({ id, note, refusal: withoutRow(refusals.get(id)) }))
         .filter(({ note, refusal }) => !isAutomatic || refusal?.code !== note.refusal?.code)
       for (const { id, note, refusal } of results) {
@@ -141,10 +141,9 @@ export class Pusher {
       const note = notes.get(id)
       const isUnnoted = note?.isSent && deepEqual(note.assumed, assumed)
       const base = note?.refusal || isUnnoted ? note.base ?? null : assumed
-      const migrated = device.migrated(id, assumedMasterState)
-      return { id, doc, assumed, base, value: rowOf(device, doc), isInDoubt: isUnnoted && note.isInDoubt, migrated }
+      return { id, doc, assumed, base, value: rowOf(device, doc), isInDoubt: isUnnoted && note.isInDoubt }
     })
-    for (const { id, value, migrated, ...note } of changes) notes.set(id, { ...note, isSent: true })
+    for (const { id, value, ...note } of changes) notes.set(id, { ...note, isSent: true })
     await notes.save()
     if (device.replication().isStopped()) return []
     return [...await this.#write(changes)].flatMap(([id, refusal]) => {
@@ -155,8 +154,10 @@ export class Pusher {
 
   async #write(changes: Write[]) {
     const device = this.#device
-    const strays = await findStrays(device.collection, changes.map(({ id }) => id))
-    const refusals = await this.#writer.write(changes.filter(({ id }) => !strays.has(id)))
+    const ids = changes.map(({ id }) => id)
+    const [strays, migrated] = await Promise.all([findStrays(device.collection, ids), device.migrated(ids)])
+    const own = changes.filter(({ id }) => !strays.has(id))
+    const refusals = await this.#writer.write(own.map(change => ({ ...change, migrated: migrated.get(change.id) })))
     const detail = 'the document was stored by a tab that replicates another table or prefix'
     for (const { id } of changes.filter(({ id }) => strays.has(id))) {
       refusals.set(id, { code: 'forbidden', ...device.remote.locate(id), columns: [], detail })

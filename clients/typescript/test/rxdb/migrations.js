@@ -262,15 +262,40 @@ await story('a column is added with the migration', { a: A, b: B }, {
   await until(async () => isDeepStrictEqual(await app.rows(), { a: { ...A, priority: 5 } }))
 }, 'typed')
 
-await story('release 0.8.0 has migrated, or the adapter was not yet imported', { a: A, b: B, c: C }, {
-  rows: { a: { ...A, priority: 5 }, c: { ...C, priority: 7 } },
-  refused: ['c conflict priority'],
-}, async (app, put) => {
+/** Migrates as release 0.8.0 did, or as an app does that has not yet imported the adapter. */
+async function openUnseen(app, ...strategies) {
   RxMigrationState.prototype.getConnectedStorageInstances = withoutAdapter
-  await app.open(addPriority)
+  await app.open(...strategies)
   RxMigrationState.prototype.getConnectedStorageInstances = withAdapter
-  for (const id of 'ac') await app.patch(id, { priority: 5 })
-  await app.remove('b')
-  await put('c', { ...C, priority: 7 })
+}
+
+const same = doc => doc
+
+for (const [name, migrate] of Object.entries({
+  'the only migration': app => openUnseen(app, addPriority).then(() => app.open(addPriority)),
+  'an earlier migration': app => openUnseen(app, addPriority).then(() => app.open(addPriority, same)),
+  'a later migration': app => app.open(same).then(() => app.sync()).then(() => openUnseen(app, same, addPriority)),
+})) {
+  await story(`the adapter has missed ${name}`, { a: A, b: B, c: C }, {
+    rows: { a: { ...A, priority: 5 }, c: { ...C, priority: 7 } },
+    refused: ['c conflict priority'],
+  }, async (app, put) => {
+    await migrate(app)
+    for (const id of 'ac') await app.patch(id, { priority: 5 })
+    await app.remove('b')
+    await put('c', { ...C, priority: 7 })
+  })
+}
+
+await story('a field that is removed after the migration is a conflict', {}, {
+  rows: { a: A },
+  refused: ['a conflict priority'],
+}, async (app, put) => {
+  await app.open(addPriority)
+  await put('a', { ...A, priority: 1 })
+  await app.sync()
+  await app.open(addPriority)
+  await put('a', A)
+  await app.patch('a', { priority: 5 })
 })
 process.exit(0)
