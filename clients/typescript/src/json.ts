@@ -41,7 +41,8 @@ export function elementsOf(text: string): string[] {
 }
 
 /** The JSON of a row, with some of its members as the given texts. */
-export function stringifyWith(row: unknown, exact: Map<string, string>): string {
+export function stringifyWith(row: unknown, exact: Map<string, string> | undefined): string {
+  if (!exact?.size) return JSON.stringify(row)
   const members = new Map([...membersOf(JSON.stringify(row)), ...exact])
   return `{${[...members].map(([name, text]) => `${JSON.stringify(name)}:${text}`).join()}}`
 }

@@ -69,8 +69,9 @@ export class Remote {
   /** The items of an upload's `writes`, each with its index as its id. */
   serialize(writes: Write[]): string {
     return writes.map(({ id, base, value, exact }, at) => {
-      const row = JSON.stringify({ ...this.locate(id), value }).slice(0, -1)
-      return `{"id":"${at}","rows":[${row},"base":${exact ? stringifyWith(base, exact) : JSON.stringify(base)}}]}`
+      const place = JSON.stringify(this.locate(id)).slice(1, -1)
+      const row = `${place},"value":${stringifyWith(value, exact?.value)},"base":${stringifyWith(base, exact?.base)}`
+      return `{"id":"${at}","rows":[{${row}}]}`
     }).join()
   }
 

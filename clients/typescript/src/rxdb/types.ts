@@ -23,8 +23,8 @@ export interface Write {
   base: Row | null
   value: Row | null
   isInDoubt?: boolean
-  /** Members of the base as the cluster's JSON text, where the document can't show them exactly. */
-  exact?: Map<string, string>
+  /** Members of the base and the value as JSON text, where a document can't show the cluster's exactly. */
+  exact?: { base: Map<string, string>, value: Map<string, string> }
   /** It is set if a schema migration has changed the base and the value. */
   migrated?: Migrated
 }

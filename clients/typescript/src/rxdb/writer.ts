@@ -1,6 +1,7 @@
 import { deepEqual } from 'rxdb'
 import { checkJson } from '../arguments/values.js'
 import { membersOf } from '../json.js'
+import { Overlay } from '../overlay.js'
 import type { Schemas } from '../schemas.js'
 import { rebase } from './rebase.js'
 import type { Remote } from './remote.js'
@@ -54,7 +55,9 @@ export class Writer {
       // A document hides some members of its row, and rounds numbers beyond 2^53. Neither is another's change.
       const hidden = [this.#primary, '_deleted', '_attachments']
       if (!columns.every(name => hidden.includes(name) || deepEqual(row[name], base?.[name]))) return
-      again.push({ ...change, exact: new Map([...membersOf(text)].filter(([name]) => columns.includes(name))) })
+      const refusedIn = (json: string) => new Map([...membersOf(json)].filter(([name]) => columns.includes(name)))
+      const edited = value ? new Overlay(text, row).textOf(value) : '{}'
+      again.push({ ...change, exact: { base: refusedIn(text), value: refusedIn(edited) } })
     }))
     const left = await this.#upload(again)
     for (const { id } of again) {
