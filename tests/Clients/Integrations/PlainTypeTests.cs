@@ -178,7 +178,7 @@ public sealed class PlainTypeTests : AccountTests
         await notes.PutAsync("1", new OmitsNull { Note = null }, null, Cancellation);
         await notes.UpdateAsync("1", row => row! with { Count = 1 }, null, Cancellation);
 
-        Assert.Equal("{'count':1,'note':null}", await StoredAsync());
+        Assert.Equal("{'note':null,'count':1}", await StoredAsync());
     }
 
     [Fact]

@@ -36,9 +36,9 @@ public sealed class CodeBlockTests
     [Theory]
     [InlineData("docs/develop/languages.md", "```go\nx\n```", false)]
     [InlineData("docs/develop/languages.md", "```ruby\nx\n```", true)]
-    [InlineData("docs/develop/new.md", "```ts\nx\n```", true)]
-    [InlineData("docs/develop/new.md", "- a\n  ```ts\n  x\n  ```", true)]
-    [InlineData("docs/develop/new.md", "```ts not run: needs a phone's camera\nx\n```", false)]
+    [InlineData("docs/develop/dotnet.md", "```ts\nx\n```", true)]
+    [InlineData("docs/develop/dotnet.md", "- a\n  ```ts\n  x\n  ```", true)]
+    [InlineData("docs/develop/dotnet.md", "```ts not run: needs a phone's camera\nx\n```", false)]
     [InlineData("docs/develop/typescript.md", "```ts not run:\nx\n```", true)]
     [InlineData("docs/develop/dotnet.md", "```csharp later\nx\n```", true)]
     public void Block_needs_a_runner_or_a_reason(string path, string text, bool escapes) =>
