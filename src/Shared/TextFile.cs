@@ -15,6 +15,49 @@ internal static class TextFile
     /// </summary>
     private const int MaxBytes = 16 << 20;
 
+    /// <summary>What is wrong with a file that has a zero among its first two bytes.</summary>
+    public const string Unmarked = "is UTF-16 without a byte-order mark, or is not text";
+
+    // It must have a preamble. Otherwise a reader that finds the mark switches to a decoder that hides invalid bytes.
+    private static readonly UTF8Encoding _strict = new(
+        encoderShouldEmitUTF8Identifier: true,
+        throwOnInvalidBytes: true
+    );
+
+    /// <summary>Turns bytes into text. A byte-order mark selects UTF-8, UTF-16 or UTF-32.</summary>
+    /// <param name="bytes">The bytes, which the reader closes.</param>
+    /// <param name="unmarked">
+    /// The encoding without a mark; null for UTF-8 that throws <see cref="DecoderFallbackException"/> if it is invalid.
+    /// </param>
+    /// <param name="bufferSize">How many bytes are read at once.</param>
+    public static StreamReader Open(Stream bytes, Encoding? unmarked = null, int bufferSize = 1024) =>
+        new(bytes, unmarked ?? _strict, detectEncodingFromByteOrderMarks: true, bufferSize);
+
+    /// <summary>Describes invalid bytes, as in <c>line 3 is not UTF-8 (byte 0xFC)</c>.</summary>
+    /// <param name="invalid">What a reader threw.</param>
+    /// <param name="bytes">Its input. The exception has no line, so this is read again, unless it is a pipe.</param>
+    /// <param name="encoding">Its encoding.</param>
+    public static string Describe(DecoderFallbackException invalid, Stream bytes, Encoding encoding)
+    {
+        var what = $"is not {encoding.WebName.ToUpperInvariant()} (byte 0x{invalid.BytesUnknown?.FirstOrDefault():X2})";
+        if (!bytes.CanSeek)
+        {
+            return $"the input {what}";
+        }
+
+        bytes.Position = 0;
+        var marking = (Encoding)encoding.Clone();
+        marking.DecoderFallback = new DecoderReplacementFallback("\uFFFF");
+        using var text = new StreamReader(bytes, marking, leaveOpen: true);
+        var line = 1L;
+        while (text.Read() is not (-1 or 0xFFFF) and var character)
+        {
+            line += character == '\n' ? 1 : 0;
+        }
+
+        return $"line {line} {what}";
+    }
+
     /// <summary>Reads the raw bytes of a file.</summary>
     /// <exception cref="IOException">It can't be read, is a folder, or is too long.</exception>
     /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>

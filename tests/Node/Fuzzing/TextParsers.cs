@@ -146,7 +146,7 @@ internal static class TextParsers
             // raftctl prints this as the reason for rejecting the file.
         }
 
-        Task<Stream> OpenAsync() => InputText.Utf8Async(new MemoryStream(input), stated: null, default);
+        Task<Stream> OpenAsync() => Utf8Text.OpenAsync(new MemoryStream(input), stated: null, default);
     }
 
     private static void CheckTokens(byte[] input)

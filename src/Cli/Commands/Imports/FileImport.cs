@@ -158,7 +158,7 @@ internal sealed class FileImport(
 
     private async Task<int> WriteAsync(Func<Stream, IImportReader> readerOf, long? total)
     {
-        await using var text = await InputText.Utf8Async(source.Stream, options.Encoding, context.Cancellation);
+        await using var text = await Utf8Text.OpenAsync(source.Stream, options.Encoding, context.Cancellation);
         return await new ImportRun(context, client, plan, total).WriteAsync(readerOf(text), Concurrency);
     }
 
@@ -199,7 +199,7 @@ internal sealed class FileImport(
     /// <summary>Reads the file once, before the pass that writes it, and rewinds it.</summary>
     private async Task<T> ReadAheadAsync<T>(Func<Stream, Task<T>> read)
     {
-        await using var text = await InputText.Utf8Async(source.Stream, options.Encoding, context.Cancellation);
+        await using var text = await Utf8Text.OpenAsync(source.Stream, options.Encoding, context.Cancellation);
         var result = await new ProgressLine(context.Terminal).WhileAsync(
             Task.Run(() => read(text)),
             static () => "checking the file"

@@ -71,22 +71,19 @@ internal sealed partial class ImportSource(string name, Stream input) : IAsyncDi
     /// <summary>Returns the first characters without consuming them. Only those of ASCII are decoded.</summary>
     private async Task<string> PeekAsync(CancellationToken cancellation)
     {
-        var start = new byte[StartBytes];
-        var count = await Stream.ReadAtLeastAsync(start, start.Length, throwOnEndOfStream: false, cancellation);
+        var (start, whole) = await Utf8Text.PeekAsync(Stream, StartBytes, cancellation);
         if (CanRewind)
         {
             Stream.Position = 0;
         }
         else
         {
-            Stream = new PrefixedStream(start.AsMemory(0, count), Stream);
+            Stream = whole;
         }
 
-        // Without its zeros and the bytes of a byte-order mark, ASCII is the same in UTF-8 and UTF-16.
-        return Encoding
-            .Latin1.GetString(start, 0, count)
-            .Replace("\0", "", StringComparison.Ordinal)
-            .TrimStart('\xEF', '\xBB', '\xBF', '\xFF', '\xFE');
+        // Without its zeros, ASCII is the same in every encoding that --encoding may name.
+        using var text = TextFile.Open(new MemoryStream(start), Encoding.Latin1);
+        return (await text.ReadToEndAsync(cancellation)).Replace("\0", "", StringComparison.Ordinal);
     }
 
     /// <summary>Matches brackets and comments, followed by the start of an object or the end of an empty array.</summary>
