@@ -216,7 +216,7 @@ internal sealed class GlobalOptions
 
     /// <summary>Reads the first line that is not a comment. A node's token file may have more lines.</summary>
     internal string ReadToken(string file, Terminal terminal) =>
-        Token(file, TokenLines.Of(TextFile.Decode(Read(file))).FirstOrDefault().Text, terminal)
+        Token(file, TokenLines.Of(TextFile.Decode(Read(file), file)).FirstOrDefault().Text, terminal)
         ?? throw new IOException($"{file} contains no token.");
 
     /// <summary>

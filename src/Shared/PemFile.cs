@@ -17,12 +17,19 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
     private const string End = "-----END ";
     private const string Dashes = "-----";
 
+    // PEM is ASCII. A bundle may join files of several encodings, so no byte-order mark speaks for all of it.
+    private static readonly Encoding _ascii = Encoding.GetEncoding(
+        "us-ascii",
+        EncoderFallback.ExceptionFallback,
+        new DecoderReplacementFallback("")
+    );
+
     /// <summary>Reads certificates.</summary>
     public static PemFile Read(ReadOnlySpan<byte> content)
     {
         var certificates = new X509Certificate2Collection();
         var unreadable = new List<string>();
-        var text = AsciiOf(content);
+        var text = Uncommented(content);
         var number = 0;
         for (var start = NextBlock(text, 0); start >= 0; start = NextBlock(text, start + Begin.Length))
         {
@@ -62,24 +69,13 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
 
     /// <summary>Normalizes a PEM file for .NET's own methods: each block starts on a new line.</summary>
     public static string TextOf(ReadOnlySpan<byte> content) =>
-        AsciiOf(content).Replace(Begin, '\n' + Begin, StringComparison.Ordinal);
+        Uncommented(content).Replace(Begin, '\n' + Begin, StringComparison.Ordinal);
 
-    /// <summary>
-    /// Drops all non-ASCII and NUL bytes, which only the file's encoding can have added, and blanks commented-out BEGIN
-    /// lines.
-    /// </summary>
-    private static string AsciiOf(ReadOnlySpan<byte> content)
+    /// <summary>Decodes a file, and blanks its commented-out BEGIN lines.</summary>
+    private static string Uncommented(ReadOnlySpan<byte> content)
     {
-        var text = new StringBuilder(content.Length);
-        foreach (var code in content)
-        {
-            if (code is > 0 and < 0x80)
-            {
-                text.Append((char)code);
-            }
-        }
-
-        return string.Join('\n', text.ToString().Split('\n').Select(static line => IsCommentedOut(line) ? "" : line));
+        var lines = _ascii.GetString(content).Replace("\0", "", StringComparison.Ordinal).Split('\n');
+        return string.Join('\n', lines.Select(static line => IsCommentedOut(line) ? "" : line));
     }
 
     /// <summary>A certificate with <c>#</c> before its first line is ignored, as it is for OpenSSL.</summary>

@@ -4,7 +4,7 @@ using System.Text;
 namespace RaftCluster.Shared;
 
 /// <summary>
-/// Reads short text files as editors save them: in UTF-8 or UTF-16, with or without a byte-order mark. This source is
+/// Reads text files as editors save them: in UTF-8, or in UTF-16 or UTF-32 with a byte-order mark. This source is
 /// compiled into the node, the client and raftctl.
 /// </summary>
 internal static class TextFile
@@ -92,64 +92,39 @@ internal static class TextFile
         }
     }
 
-    /// <summary>Reads a file as text. Invalid bytes become U+FFFD.</summary>
+    /// <summary>Reads a file of tokens or keys as text.</summary>
     /// <inheritdoc cref="ReadBytes(string)"/>
-    public static string Read(string path) => Decode(ReadBytes(path));
-
-    /// <summary>Decodes a file's content. Invalid bytes become U+FFFD.</summary>
-    public static string Decode(ReadOnlyMemory<byte> content) => Encoding.UTF8.GetString(Utf8(content).Span);
+    public static string Read(string path) => Decode(ReadBytes(path), path);
 
     /// <summary>
-    /// Converts content to UTF-8 without a byte-order mark. Content that is already UTF-8 is not copied.
+    /// Decodes a file of tokens or keys. These are ASCII, so invalid bytes can only be in a comment or in a line that
+    /// is rejected anyway. They become U+FFFD, so that a comment never keeps a changed token from taking effect.
     /// </summary>
-    public static ReadOnlyMemory<byte> Utf8(ReadOnlyMemory<byte> content)
-    {
-        var (encoding, mark) = EncodingOf(content.Span);
-        content = content[mark..];
-        return encoding is null ? content : Encoding.Convert(encoding, Encoding.UTF8, content.ToArray());
-    }
+    /// <exception cref="IOException">It is UTF-16 without a byte-order mark.</exception>
+    public static string Decode(byte[] content, string name) => Decode(content, name, Encoding.UTF8);
 
-    /// <summary>Checks that the bytes are valid UTF-8.</summary>
-    /// <returns>Null if they are; otherwise a message such as <c>is not UTF-8: byte 155, in line 3</c>.</returns>
-    public static string? FindUtf8Error(ReadOnlySpan<byte> utf8)
+    /// <summary>Decodes a file in which every character counts, such as one of JSON.</summary>
+    /// <exception cref="IOException">It has another encoding.</exception>
+    public static string DecodeExactly(byte[] content, string name) => Decode(content, name, _strict);
+
+    private static string Decode(byte[] content, string name, Encoding unmarked)
     {
-        if (FirstInvalid(utf8) is not { } at)
+        if (content is [not 0, 0, ..] or [0, not 0, ..])
         {
-            return null;
+            throw new IOException($"{name} {Unmarked}: save it as UTF-8");
         }
 
-        var line = utf8[..at].Count((byte)'\n') + 1;
-        return $"is not UTF-8: byte {at + 1}, in line {line}";
-    }
-
-    private static int? FirstInvalid(ReadOnlySpan<byte> utf8)
-    {
-        if (System.Text.Unicode.Utf8.IsValid(utf8))
+        using var text = Open(new MemoryStream(content), unmarked);
+        try
         {
-            return null;
+            return text.ReadToEnd();
         }
-
-        var at = 0;
-        while (Rune.DecodeFromUtf8(utf8[at..], out _, out var length) == OperationStatus.Done)
+        catch (DecoderFallbackException invalid)
         {
-            at += length;
+            throw new IOException(
+                $"in {name}, {Describe(invalid, text.BaseStream, unmarked)}: save it as UTF-8",
+                invalid
+            );
         }
-
-        return at;
     }
-
-    /// <summary>Detects the encoding from the first bytes.</summary>
-    /// <returns>The encoding (null for UTF-8) and the length of the byte-order mark.</returns>
-    public static (Encoding? Encoding, int Mark) EncodingOf(ReadOnlySpan<byte> content) =>
-        content switch
-        {
-            [0xEF, 0xBB, 0xBF, ..] => (null, 3),
-            [0xFF, 0xFE, 0, 0, ..] => (Encoding.UTF32, 4),
-            [0xFF, 0xFE, ..] => (Encoding.Unicode, 2),
-            [0xFE, 0xFF, ..] => (Encoding.BigEndianUnicode, 2),
-            // UTF-16 without a mark: our files start with ASCII and contain no NUL.
-            [not 0, 0, ..] => (Encoding.Unicode, 0),
-            [0, not 0, ..] => (Encoding.BigEndianUnicode, 0),
-            _ => (null, 0),
-        };
 }

@@ -130,7 +130,7 @@ internal static class ContextFile
     {
         try
         {
-            var text = TextFile.Read(path);
+            var text = TextFile.DecodeExactly(TextFile.ReadBytes(path), "the file");
             var saved = string.IsNullOrWhiteSpace(text) ? _empty : Parse(text);
             // An invalid path makes the file invalid.
             _ = Resolve(saved, path);

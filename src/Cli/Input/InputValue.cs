@@ -123,10 +123,14 @@ internal static class InputValue
 
     private static byte[] ObjectOf(byte[] text, string what, string hint)
     {
-        var bytes = TextFile.Utf8(text).ToArray();
-        if (TextFile.FindUtf8Error(bytes) is { } error)
+        byte[] bytes;
+        try
         {
-            throw new ArgumentException($"{what} {error}.");
+            bytes = Encoding.UTF8.GetBytes(TextFile.DecodeExactly(text, what));
+        }
+        catch (IOException invalid)
+        {
+            throw new ArgumentException($"{invalid.Message}.", invalid);
         }
 
         try

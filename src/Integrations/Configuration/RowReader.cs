@@ -7,8 +7,9 @@ namespace RaftCluster.Extensions.Configuration;
 /// <summary>Converts a row to settings: one for plain text, and many for a JSON document.</summary>
 internal static class RowReader
 {
+    // It must have a preamble. Otherwise a reader that finds the mark switches to a decoder that hides invalid bytes.
     private static readonly UTF8Encoding _strict = new(
-        encoderShouldEmitUTF8Identifier: false,
+        encoderShouldEmitUTF8Identifier: true,
         throwOnInvalidBytes: true
     );
 
@@ -74,13 +75,8 @@ internal static class RowReader
     {
         try
         {
-            return bytes.Span switch
-            {
-                [0xEF, 0xBB, 0xBF, .. var rest] => _strict.GetString(rest),
-                [0xFF, 0xFE, .. var rest] => Encoding.Unicode.GetString(rest),
-                [0xFE, 0xFF, .. var rest] => Encoding.BigEndianUnicode.GetString(rest),
-                var all => _strict.GetString(all),
-            };
+            using var text = new StreamReader(new MemoryStream(bytes.ToArray()), _strict);
+            return text.ReadToEnd();
         }
         catch (DecoderFallbackException broken)
         {

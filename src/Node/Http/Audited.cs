@@ -6,7 +6,6 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Faults;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
 
@@ -253,7 +252,7 @@ internal static partial class Audited
             return null;
         }
 
-        var body = TextFile.Utf8(received.ToArray()).ToArray();
+        var body = JsonRequest.Utf8Of(call.Request, received.ToArray());
 
         // Mark the body as examined but not consumed, so that the handler can still read it.
         call.Request.BodyReader.AdvanceTo(received.Start, received.End);

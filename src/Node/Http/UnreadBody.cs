@@ -6,7 +6,6 @@ using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Platform.Configuration;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
 
@@ -43,7 +42,7 @@ internal static class UnreadBody
             return problem.Code is ProblemCode.TooLarge or ProblemCode.UnsupportedMediaType ? null : problem;
         }
 
-        var members = MembersOf(TextFile.Utf8(body.ToArray()).ToArray());
+        var members = MembersOf(JsonRequest.Utf8Of(call.Request, body.ToArray()));
         call.Request.BodyReader.AdvanceTo(body.Start, body.End);
         if (members.Length == 0)
         {

@@ -21,22 +21,30 @@ public sealed class TextFileTests
                 [0xFF, 0xFE, .. Encoding.Unicode.GetBytes("{ \"a\": \"größe €\" }\n")]
             },
             { "UTF-16 the other way", [0xFE, 0xFF, .. Encoding.BigEndianUnicode.GetBytes("{ \"a\": \"größe €\" }\n")] },
-            { "UTF-16 without a mark", Encoding.Unicode.GetBytes("{ \"a\": \"größe €\" }\n") },
-            { "UTF-16 the other way without a mark", Encoding.BigEndianUnicode.GetBytes("{ \"a\": \"größe €\" }\n") },
             { "UTF-32", [0xFF, 0xFE, 0, 0, .. Encoding.UTF32.GetBytes("{ \"a\": \"größe €\" }\n")] },
         };
 
     [Theory, MemberData(nameof(Saved))]
     public void A_text_is_the_same_however_it_was_saved(string how, byte[] content) =>
-        Assert.Equal(("{ \"a\": \"größe €\" }\n", how), (TextFile.Decode(content), how));
+        Assert.Equal(("{ \"a\": \"größe €\" }\n", how), (TextFile.DecodeExactly(content, "f"), how));
+
+    [Theory]
+    [InlineData("abc\nGr\u00FC\u00DFe", "in f, line 2 is not UTF-8 (byte 0xFC): save it as UTF-8")]
+    [InlineData("\u00EF\u00BB\u00BFGr\u00FC\u00DFe", "in f, line 1 is not UTF-8 (byte 0xFC): save it as UTF-8")]
+    [InlineData("{\0}\0", "f is UTF-16 without a byte-order mark, or is not text: save it as UTF-8")]
+    public void Another_encoding_is_named_as_the_cause(string bytes, string message) =>
+        Assert.Equal(
+            message,
+            Assert.Throws<IOException>(() => TextFile.DecodeExactly(Encoding.Latin1.GetBytes(bytes), "f")).Message
+        );
 
     [Fact]
-    public void A_text_in_a_code_page_is_told_by_its_place()
-    {
-        Assert.Equal("is not UTF-8: byte 7, in line 2", TextFile.FindUtf8Error(Encoding.Latin1.GetBytes("abc\nGrüße")));
-        Assert.Null(TextFile.FindUtf8Error("abc\nGrüße"u8));
-        Assert.Null(TextFile.FindUtf8Error([]));
-    }
+    public void A_comment_in_a_code_page_does_not_hide_a_token() =>
+        Assert.EndsWith(
+            "\nabc",
+            TextFile.Decode(Encoding.Latin1.GetBytes("# Jörg\nabc"), "f"),
+            StringComparison.Ordinal
+        );
 
     [Fact]
     public void A_folder_where_a_file_is_meant_is_called_one() =>

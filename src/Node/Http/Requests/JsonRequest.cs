@@ -1,7 +1,9 @@
+using System.Text;
 using System.Text.Json;
 using Microsoft.Net.Http.Headers;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
 
@@ -16,17 +18,10 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
     /// <summary>The media types that are accepted as a merge patch.</summary>
     public static readonly string[] PatchTypes = ["application/merge-patch+json", "application/json"];
 
+    private static readonly string[] _wideCharsets = ["UTF-16", "UTF-16LE", "UTF-16BE", "UTF-32"];
+
     /// <summary>The accepted character sets: UTF-8, and those in which editors and shells save files.</summary>
-    private static readonly string[] _charsets =
-    [
-        "utf-8",
-        "utf8",
-        "us-ascii",
-        "utf-16",
-        "utf-16le",
-        "utf-16be",
-        "utf-32",
-    ];
+    private static readonly string[] _charsets = ["", "UTF-8", "UTF8", "US-ASCII", .. _wideCharsets];
 
     public JsonElement Json => Document.RootElement;
 
@@ -49,6 +44,15 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
             problem ??= StrictJson.Check(body) is { } fault ? Rejections.OfInput(fault) : null;
             if (problem is null)
             {
+                // The body is UTF-8 now. Another charset would be wrong if it is forwarded to the leader.
+                if (
+                    MediaTypeHeaderValue.TryParse(call.Request.ContentType, out var type)
+                    && CharsetOf(type) is not ("" or "UTF-8")
+                )
+                {
+                    call.Request.ContentType = type.MediaType.Value;
+                }
+
                 return new JsonRequest(body, JsonDocument.Parse(body, StrictJson.Options));
             }
         }
@@ -57,7 +61,34 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
         return null;
     }
 
+    /// <summary>
+    /// Converts a body to UTF-8, by its byte-order mark or else by its charset. Invalid bytes stay, for the parser.
+    /// </summary>
+    public static byte[] Utf8Of(HttpRequest request, byte[] body)
+    {
+        // Only UTF-8 begins like this, whatever the charset says.
+        if (body is [] or [_] or [> 0 and < 0x80, > 0, ..])
+        {
+            return body;
+        }
+
+        var charset = MediaTypeHeaderValue.TryParse(request.ContentType, out var type) ? CharsetOf(type) : "";
+        var stated = _wideCharsets.Contains(charset) ? Encoding.GetEncoding(charset) : null;
+        try
+        {
+            using var text = TextFile.Open(new MemoryStream(body), stated);
+            return Encoding.UTF8.GetBytes(text.ReadToEnd());
+        }
+        catch (DecoderFallbackException)
+        {
+            return body;
+        }
+    }
+
     public void Dispose() => Document.Dispose();
+
+    private static string CharsetOf(MediaTypeHeaderValue type) =>
+        HeaderUtilities.RemoveQuotes(type.Charset).ToString().ToUpperInvariant();
 
     private static Problem? CheckType(HttpRequest request, string[] types, bool requiresType)
     {
@@ -65,16 +96,9 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
         var isAccepted = string.IsNullOrEmpty(contentType) && !requiresType;
         if (MediaTypeHeaderValue.TryParse(contentType, out var type))
         {
-            var charset = HeaderUtilities.RemoveQuotes(type.Charset).ToString();
             isAccepted =
                 types.Contains(type.MediaType.Value, StringComparer.OrdinalIgnoreCase)
-                && (charset.Length == 0 || _charsets.Contains(charset, StringComparer.OrdinalIgnoreCase));
-            if (isAccepted && charset.Length > 0 && !charset.Equals(_charsets[0], StringComparison.OrdinalIgnoreCase))
-            {
-                // ReadJsonAsync converts the body to UTF-8. Drop the charset, which would be wrong if the converted
-                // body is forwarded to the leader.
-                request.ContentType = type.MediaType.Value;
-            }
+                && _charsets.Contains(CharsetOf(type));
         }
 
         return isAccepted

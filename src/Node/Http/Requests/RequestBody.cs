@@ -3,7 +3,6 @@ using Microsoft.AspNetCore.Http.Features;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Connections;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Http;
 
@@ -96,12 +95,15 @@ internal static class RequestBody
             return (problem, []);
         }
 
-        var body = read.ToArray();
+        var body = JsonRequest.Utf8Of(call.Request, read.ToArray());
         call.Request.BodyReader.AdvanceTo(read.End);
-        // Equals compares the memory, not the bytes: Utf8 returns its argument if there is nothing to convert.
-        var text = TextFile.Utf8(body);
-        var isUnchanged = text.Equals((ReadOnlyMemory<byte>)body);
-        body = isUnchanged ? body : text.ToArray();
+        if (body is [(byte)'{' or (byte)'[', 0, ..] or [0, (byte)'{' or (byte)'[', ..])
+        {
+            var detail =
+                "the body is UTF-16 without a byte-order mark: send UTF-8, or name the charset in Content-Type";
+            return (new Problem(ProblemCode.Malformed, detail, "body"), []);
+        }
+
         // Parsed JSON can take many times the length of its text, so reserve that memory before the caller parses it.
         return call.Api.Bodies.TryReserveToParse(call.Http, call.BudgetOwner, body)
             ? (null, body)

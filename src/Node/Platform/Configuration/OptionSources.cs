@@ -186,13 +186,7 @@ internal sealed class OptionSources
         IsFileUnreadable = true;
         try
         {
-            var text = TextFile.Utf8(TextFile.ReadBytes(config.Text));
-            if (TextFile.FindUtf8Error(text.Span) is { } error)
-            {
-                _errors.Add($"{config.Source} {config.Text} {error}");
-                return;
-            }
-
+            var text = TextFile.DecodeExactly(TextFile.ReadBytes(config.Text), "the file");
             using var file = JsonDocument.Parse(
                 text,
                 new JsonDocumentOptions { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip }

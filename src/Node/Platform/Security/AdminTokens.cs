@@ -108,7 +108,17 @@ internal sealed partial class AdminTokens
         /// </summary>
         public static TokenSet Read(string file, byte[] content, bool isFirst, ILogger log)
         {
-            var text = TextFile.Decode(content);
+            string text;
+            try
+            {
+                text = TextFile.Decode(content, file);
+            }
+            catch (IOException unmarked)
+            {
+                // The content is at fault and not the disk, so the earlier tokens must not stay valid.
+                throw new InvalidDataException(unmarked.Message, unmarked);
+            }
+
             var tokens = new List<string>();
             foreach (var (number, token) in TokenLines.Of(text))
             {

@@ -56,16 +56,14 @@ public sealed class SavedBodyTests
     }
 
     [Fact]
-    public async Task Utf16_is_converted_also_where_utf8_has_the_same_length()
+    public async Task Utf16_without_a_mark_or_a_charset_is_named_as_the_cause()
     {
-        const string Json = """{"n":"一二三四五六七八"}""";
-        Assert.Equal(Encoding.UTF8.GetByteCount(Json), Encoding.Unicode.GetByteCount(Json));
         await using var node = await TestNode.LeaderAsync();
-        await node.SendAsync("PUT", "/v1/tables/t", "{}");
 
-        await TestNode.SendAsync(node.Http, "PUT", "/v1/tables/t/rows/r", Encoding.Unicode.GetBytes(Json));
+        var answer = await TestNode.SendAsync(node.Http, "PUT", "/v1/tables/t", Encoding.Unicode.GetBytes("{}"));
 
-        Assert.Equal(Json, (await node.GetAsync("/v1/tables/t/rows/r")).Text);
+        Assert.Equal(400, answer.Status);
+        Assert.Contains("UTF-16 without a byte-order mark", answer.Text, StringComparison.Ordinal);
     }
 
     [Fact]

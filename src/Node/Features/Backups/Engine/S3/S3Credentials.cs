@@ -15,7 +15,7 @@ internal sealed class S3Credentials : AWSCredentials
     {
         try
         {
-            _file = new([path], contents => Parse(TextFile.Decode(contents[0]), path), time, log);
+            _file = new([path], contents => Parse(TextFile.Decode(contents[0], path), path), time, log);
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or InvalidDataException)
         {
