@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.CommandLine.Parsing;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using RaftCluster.Chaos;
@@ -31,6 +32,17 @@ using var hangUp = PosixSignalRegistration.Create(
 
 // A word such as @body.json belongs to the user's command, and names no file of arguments.
 var parsed = CreateRoot().Parse(args, new ParserConfiguration { ResponseFileTokenReplacer = null });
+
+// The parser would give an option with an empty value the next word.
+var typed = args.TakeWhile(static word => word != "--").ToHashSet();
+if (
+    parsed.Tokens.FirstOrDefault(word => word.Type is TokenType.Option && typed.Contains($"{word.Value}=")) is { } empty
+)
+{
+    await Console.Error.WriteLineAsync($"{empty.Value}= has no value.");
+    return Verdicts.Usage;
+}
+
 var code = await parsed.InvokeAsync(configuration);
 return parsed.Errors.Count > 0 ? Verdicts.Usage : code;
 

@@ -42,6 +42,8 @@ internal sealed class CommandContext(
     /// <summary>The outcome of the command's write, once known.</summary>
     internal Outcome Outcome { get; set; }
 
+    internal EarlierSteps Steps => globals.Steps;
+
     /// <summary>The endpoints that the user specified; empty for a command that needs no cluster.</summary>
     internal ImmutableArray<Uri> Nodes { get; private set; } = [];
 
@@ -56,9 +58,6 @@ internal sealed class CommandContext(
 
     /// <summary>For a further client. A token's file may be a pipe, which can be read only once.</summary>
     internal RaftClusterOptions? ClientOptions { get; private set; }
-
-    /// <summary><see cref="Nodes"/> in the format of RAFT_ENDPOINTS.</summary>
-    internal string Endpoints => string.Join(',', Nodes.Select(node => node.AbsoluteUri.TrimEnd('/')));
 
     /// <summary>
     /// The timeout of a step: <c>--timeout</c> if the user specified it, and otherwise the step's own.
@@ -157,7 +156,11 @@ internal sealed class CommandContext(
         {
             // The token file may be a named pipe, whose read blocks its thread and ignores signals.
             return ClientOptions = await Task.Run(
-                    () => globals.ClientOptions(parsed, terminal, target),
+                    () =>
+                        globals.ClientOptions(parsed, terminal, target) with
+                        {
+                            IdempotencyKeyOf = IdempotencyKeyOption.DerivedKeysOf(parsed),
+                        },
                     CancellationToken.None
                 )
                 .WaitAsync(cancellation);
@@ -166,6 +169,16 @@ internal sealed class CommandContext(
         {
             throw new InputStoppedException("the token and CA files", stopped);
         }
+    }
+
+    /// <summary>Passes this command's endpoints and context on to a child process.</summary>
+    internal void PassClusterTo(ProcessStartInfo child)
+    {
+        child.Environment["RAFT_ENDPOINTS"] = string.Join(',', Nodes.Select(node => node.AbsoluteUri.TrimEnd('/')));
+
+        // A context that --endpoints has overridden would contradict them.
+        _ = child.Environment.Remove(Target.ContextVariable);
+        PassContextTo(child);
     }
 
     /// <summary>Passes this command's context on to each raftctl that a child process runs.</summary>
@@ -197,8 +210,10 @@ internal sealed class CommandContext(
         Fail(Failure.Of(exitCode, code, message, hint));
 
     /// <summary>Reports a failure. If the context may be its cause, the hint names that.</summary>
-    private int Fail(Failure failure)
+    internal int Fail(Failure failure)
     {
+        // A lock's own requests are not the work that its command was run for.
+        failure = parsed.CommandResult.Command is RunningCommand ? failure : Steps.Correct(failure);
         if (
             Saved is not null
             && (ClientOptions is null || failure.Code is "unreachable" or "unauthenticated" or "forbidden")

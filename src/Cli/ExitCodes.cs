@@ -23,7 +23,7 @@ public static class ExitCodes
     /// </summary>
     public const int Unavailable = 4;
 
-    /// <summary>Whether the write was applied is unknown.</summary>
+    /// <summary>Whether the write was applied is unknown, or a command has stopped between its steps.</summary>
     public const int OutcomeUnknown = 5;
 
     /// <summary>The cluster rejected the request: nothing changed unless the message says so.</summary>
@@ -70,7 +70,7 @@ public static class ExitCodes
         ),
         (
             OutcomeUnknown,
-            "the outcome of the write is unknown; it is safe to retry the command with its --idempotency-key"
+            "the outcome of the write is unknown, or the command stopped halfway; the message says how to retry"
         ),
         (Rejected, "the cluster rejected the request"),
         (Local, "a local error occurred with a file, a directory or a port, or a node did not start"),

@@ -21,7 +21,9 @@ internal sealed record Failure(
             code,
             message,
             hint,
-            exitCode is ExitCodes.OutcomeUnknown or ExitCodes.Interrupted ? Outcome.Unknown : Outcome.NotApplied
+            exitCode is ExitCodes.OutcomeUnknown or ExitCodes.Interrupted or ExitCodes.LockLost
+                ? Outcome.Unknown
+                : Outcome.NotApplied
         );
 
     /// <summary>
@@ -31,6 +33,7 @@ internal sealed record Failure(
         exception switch
         {
             EtcdException etcd => etcd.Failure,
+            UnfinishedReplacementException unfinished => unfinished.Failure,
             InputStoppedException stopped => new(ExitCodes.Interrupted, "interrupted", stopped.Message, Hint: null),
             DeclinedException declined => new(ExitCodes.Interrupted, "declined", declined.Message, Hint: null),
             OperationCanceledException => new(
@@ -52,8 +55,7 @@ internal sealed record Failure(
                 ExitCodes.OutcomeUnknown,
                 unknown.Code ?? "outcome-unknown",
                 unknown.Message,
-                "Check whether it took effect before you repeat it. For a row of a table with a leader, "
-                    + "--if-match or --if-none-match makes a retry safe.",
+                "Check whether it took effect before you repeat it.",
                 Outcome.Unknown
             )
             {
@@ -253,6 +255,9 @@ internal sealed record Failure(
                     + "once. In a leaderless table, or if the retry may reach another site, read the row first.",
             };
 
+    /// <summary>Whether an earlier step of the command has taken effect, and the failed one has not.</summary>
+    internal bool IsPartlyApplied { get; init; }
+
     /// <summary>Whether a node has rejected a retry, which a new command would send as a first attempt.</summary>
     private bool IsRetryUnsafe { get; init; }
 
@@ -272,6 +277,7 @@ internal sealed record Failure(
         {
             var outcome = Outcome switch
             {
+                _ when IsPartlyApplied => "partly-applied",
                 Outcome.NotApplied => "not-applied",
                 Outcome.Applied => "applied",
                 Outcome.Unknown => "unknown",

@@ -12,6 +12,9 @@ internal sealed class GlobalOptions
     /// <summary>The content of each pipe that was read, for the command's next client.</summary>
     private readonly Dictionary<string, byte[]> _pipes = [];
 
+    /// <summary>Every client with <see cref="ClientOptions"/> reports its writes to this.</summary>
+    internal EarlierSteps Steps { get; } = new();
+
     internal Option<string?> Endpoints { get; } =
         new("--endpoints", "-e")
         {
@@ -137,6 +140,7 @@ internal sealed class GlobalOptions
             CertificateFile = FileOf(certificate ?? saved?.Cert),
             KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Variable("RAFT_CERT_KEY") ?? identity?.CertKey),
             Time = terminal.Time,
+            OnWrite = Steps.Record,
             Endpoints = endpoints,
             HedgeWrites = parsed.GetValue(HedgeWrites),
             ReadFrom = (parsed.GetValue(ReadFrom) ?? terminal.Environment("RAFT_READ_FROM"))?.ToLowerInvariant() switch

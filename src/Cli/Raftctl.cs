@@ -19,14 +19,17 @@ internal static class Raftctl
         };
         // A shell's tab completion calls raftctl with the directive [suggest].
         var completes = args is [var first, ..] && first.StartsWith("[suggest", StringComparison.Ordinal);
-        var parsed = Root(terminal, completes).Parse(args, Grammar);
+        var root = Root(terminal, completes);
+        string? wrongOption = null;
+        var words = completes ? args : OptionWords.Disambiguate(root, args, out wrongOption);
+        var parsed = root.Parse(words, Grammar);
         // 'lock list' parses as acquiring a lock named "list". With no command to run, it means 'lock status'.
         if (LockCommand.MeansList(parsed))
         {
-            parsed = Root(terminal).Parse(LockCommand.ForList(args), Grammar);
+            parsed = Root(terminal).Parse(LockCommand.ForList(words), Grammar);
         }
 
-        var errors = ErrorsOf(parsed, terminal);
+        var errors = ErrorsOf(parsed, wrongOption);
         if (errors.Length > 0)
         {
             foreach (var message in errors)
@@ -41,7 +44,15 @@ internal static class Raftctl
             return ExitCodes.Usage;
         }
 
-        await WarnOfMistakesAsync(parsed, terminal, isJson: args.Contains("--json"));
+        if (!args.Contains("--json") && WildcardPrefixOf(parsed) is { } pattern)
+        {
+            await terminal.Error.WriteLineAsync(
+                "raftctl: --prefix is a key prefix, not a pattern: write "
+                    + $"'{pattern.TrimEnd('*')}'. '{pattern}' matches only keys with a literal *.",
+                CancellationToken.None
+            );
+        }
+
         var configuration = new InvocationConfiguration
         {
             Output = terminal.Out,
@@ -119,6 +130,7 @@ internal static class Raftctl
         help.Aliases.Remove("/h");
         help.Aliases.Remove("/?");
         ExampleHelp.Extend(root, terminal);
+        IdempotencyKeyOption.Extend(root, path: "");
         // The help lists an argument's completions too, and must not ask a cluster for them.
         if (completes)
         {
@@ -129,12 +141,12 @@ internal static class Raftctl
     }
 
     /// <summary>The errors that keep a command line from running; empty if it has none.</summary>
-    private static string[] ErrorsOf(ParseResult parsed, Terminal terminal)
+    private static string[] ErrorsOf(ParseResult parsed, string? wrongOption)
     {
-        // The command that 'lock' or 'elect' is to run must follow '--'. The parser's errors would follow from that.
-        if (RunningCommand.Validate(parsed) is { } missingDashes)
+        // The parser's errors would only follow from these.
+        if ((RunningCommand.Validate(parsed) ?? wrongOption) is { } cause)
         {
-            return [missingDashes];
+            return [cause];
         }
 
         if (parsed.Errors.Count > 0)
@@ -143,34 +155,7 @@ internal static class Raftctl
         }
 
         // The parser accepts a mistyped option as a key or a value, and the real value would then be lost.
-        return ParseErrors.OfValue(parsed, terminal.IsPiped) is { } lostValue ? [lostValue] : [];
-    }
-
-    /// <summary>Warns of likely mistakes in a command line that still runs.</summary>
-    private static async Task WarnOfMistakesAsync(ParseResult parsed, Terminal terminal, bool isJson)
-    {
-        if (RunningCommand.WarningOf(parsed) is { } missingName)
-        {
-            await terminal.Error.WriteLineAsync($"raftctl: {missingName}");
-        }
-
-        if (isJson)
-        {
-            return;
-        }
-
-        if (ParseErrors.WarningOf(parsed) is { } optionAsArgument)
-        {
-            await terminal.Error.WriteLineAsync($"raftctl: {optionAsArgument}");
-        }
-
-        if (WildcardPrefixOf(parsed) is { } pattern)
-        {
-            await terminal.Error.WriteLineAsync(
-                "raftctl: --prefix is a key prefix, not a pattern: write "
-                    + $"'{pattern.TrimEnd('*')}'. '{pattern}' matches only keys with a literal *."
-            );
-        }
+        return ParseErrors.OfArguments(parsed) is { } misplaced ? [misplaced] : [];
     }
 
     /// <summary>

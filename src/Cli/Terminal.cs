@@ -20,9 +20,6 @@ internal sealed class Terminal
     /// <summary>Whether a script runs the command, which then must not wait for an answer.</summary>
     internal bool IsInScript { get; init; }
 
-    /// <summary>Whether another program or a file gives the input.</summary>
-    internal bool IsPiped { get; init; }
-
     /// <summary>The command line that runs this program; null if it is not a separate process.</summary>
     internal string[]? Program { get; init; }
 
@@ -85,7 +82,6 @@ internal sealed class Terminal
             IsErrorInteractive = !Console.IsErrorRedirected,
             IsTyped = !Console.IsInputRedirected,
             IsInScript = Posix.IsInScript(),
-            IsPiped = Descriptors.IsPipeOrFile(Descriptors.Input),
             Program = System.Environment.ProcessPath switch
             {
                 null => null,

@@ -107,6 +107,18 @@ public sealed record RaftClusterOptions
     public bool Idempotent { get; init; } = true;
 
     /// <summary>
+    /// Supplies the idempotency keys that the client would generate, so that a program can repeat an earlier run's
+    /// writes with the same keys. It gets the request's method and path, and must return another key each time.
+    /// </summary>
+    public Func<string, string>? IdempotencyKeyOf { get; init; }
+
+    /// <summary>
+    /// Is called after each write that was or may have been applied, with the operation's name in traces, such as
+    /// <c>kv.put</c>, and its outcome. Calls can be concurrent, and must not throw.
+    /// </summary>
+    public Action<string, Outcome>? OnWrite { get; init; }
+
+    /// <summary>
     /// Whether to batch concurrent puts and deletes of kv rows, which helps when many callers make small writes. Writes
     /// that arrive while a request is in flight are sent together when its response arrives, or after 10 ms. Each write
     /// keeps its own result, exception and idempotency key. A write is sent alone if it has a precondition, a fence, a

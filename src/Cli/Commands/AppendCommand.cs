@@ -8,12 +8,8 @@ internal static class AppendCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var key = new Argument<string>("key") { Description = "The row's key." };
-        var text = InputValue.Argument("text", "The text to add");
-        var command = new Command("append", "Appends text to a value. Creates the row if it does not exist.")
-        {
-            key,
-            text,
-        };
+        var command = new Command("append", "Appends text to a value. Creates the row if it does not exist.") { key };
+        var text = new ValueArgument(command, "text", "The text to add");
         var write = new WriteOptionsOf(command, conditions: false);
         command.SetAction(
             CommandContext.ClientAction(
@@ -22,7 +18,7 @@ internal static class AppendCommand
                 async (context, client) =>
                 {
                     var name = context.Parsed.GetRequiredValue(key);
-                    var (bytes, type) = await InputValue.ReadAsync(context, text);
+                    var (bytes, type) = await text.ReadAsync(context);
                     var options = write.From(context) with { ContentType = type };
                     var result = await client.AppendAsync(name, bytes, options, context.Cancellation);
                     return await WriteReport.PutAsync(context, name, options, result, changed: "appended");

@@ -291,10 +291,6 @@ internal static class MemberCommand
                         showsRedundancy ? ShowWithRedundancyAsync(context, client, info) : ShowAsync(context, info)
                     );
                 }
-                catch (UnfinishedReplacementException unfinished)
-                {
-                    return unfinished.Failure.Report(context.Terminal, context.Json);
-                }
                 catch (OutcomeUnknownException unknown)
                 {
                     return context.Fail(

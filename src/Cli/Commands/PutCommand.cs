@@ -8,7 +8,6 @@ internal static class PutCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var key = new Argument<string>("key") { Description = "The row's key." };
-        var value = InputValue.Argument("value", "The value");
         var contentType = new Option<string?>("--content-type")
         {
             Description = "The value's media type. Default for text on the command line: text/plain.",
@@ -20,7 +19,8 @@ internal static class PutCommand
             HelpName = "time",
             CustomParser = result => Durations.ParseAge(result),
         };
-        var command = new Command("put", "Writes a row.") { key, value, contentType };
+        var command = new Command("put", "Writes a row.") { key, contentType };
+        var value = new ValueArgument(command, "value", "The value");
         var expiry = new ExpiryOptionsOf(command, ttl);
         var write = new WriteOptionsOf(command);
         command.SetAction(
@@ -29,7 +29,7 @@ internal static class PutCommand
                 globals,
                 async (context, client) =>
                 {
-                    var (bytes, type) = await InputValue.ReadAsync(context, value);
+                    var (bytes, type) = await value.ReadAsync(context);
                     var options = expiry.ApplyTo(write.From(context), context.Parsed) with
                     {
                         ContentType = context.Parsed.GetValue(contentType) ?? type,

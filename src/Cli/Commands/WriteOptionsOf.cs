@@ -38,13 +38,7 @@ internal sealed class WriteOptionsOf
         Arity = ArgumentArity.OneOrMore,
     };
 
-    private readonly Option<string?> _key = new("--idempotency-key")
-    {
-        Description =
-            "The idempotency key. The write happens once, however often it is sent with this key, even by "
-            + "another process. Default: a new key.",
-        HelpName = "key",
-    };
+    private readonly IdempotencyKeyOption _key = new();
 
     /// <param name="command">The command.</param>
     /// <param name="conditions">Whether the command writes a single item, which can have a precondition.</param>
@@ -65,11 +59,6 @@ internal sealed class WriteOptionsOf
             {
                 result.AddError("--if-match and --if-none-match can't be used together.");
             }
-
-            if (result.Given(_key) is { } key && ValidateKey(key) is { } error)
-            {
-                result.AddError($"--idempotency-key: {error}");
-            }
         });
     }
 
@@ -81,27 +70,18 @@ internal sealed class WriteOptionsOf
             CustomParser = result => Parse(result, Precondition.Exists, Precondition.AtRevision),
         };
 
-    /// <summary>
-    /// Builds the client's options. It also stores the idempotency key in the context, so that the message of an
-    /// unknown outcome can name the key for a retry.
-    /// </summary>
+    /// <summary>Builds the client's options.</summary>
     /// <exception cref="ArgumentException">RAFT_FENCE is malformed.</exception>
     internal WriteOptions From(CommandContext context)
     {
         var match = context.Parsed.GetValue(_ifMatch);
-        var now = context.Terminal.Time.GetUtcNow();
-        context.IdempotencyKey = context.Parsed.GetValue(_key) ?? GeneratedKey.At(now);
-        return new WriteOptions
+        var options = new WriteOptions
         {
             When = match == Precondition.None ? context.Parsed.GetValue(_ifNoneMatch) : match,
             Durability = context.Parsed.GetValue(_durability),
             Fences = context.Parsed.GetValue(_fences) is { Length: > 0 } fences ? [.. fences] : AmbientFences(context),
-            // A generated key is certainly unused. The user's key may belong to an earlier attempt.
-            Idempotency = context.Parsed.GetValue(_key) is null
-                ? Idempotency.NewKey(context.IdempotencyKey)
-                : Idempotency.Key(context.IdempotencyKey),
-            RepeatsAfter = now - GeneratedKey.TimeOf(context.Parsed.GetValue(_key)),
         };
+        return _key.ApplyTo(options, context);
     }
 
     /// <summary>Whether <c>--if-none-match</c> was specified.</summary>
@@ -125,21 +105,6 @@ internal sealed class WriteOptionsOf
         }
 
         return fence;
-    }
-
-    /// <summary>Returns why an idempotency key is invalid; null if it is valid.</summary>
-    private static string? ValidateKey(string key)
-    {
-        try
-        {
-            _ = Idempotency.Key(key);
-            return null;
-        }
-        catch (ArgumentException wrong)
-        {
-            // Cut off the parameter's name, which .NET appends to the message.
-            return wrong.Message.Split(" (Parameter")[0];
-        }
     }
 
     /// <summary>

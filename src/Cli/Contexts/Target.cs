@@ -16,7 +16,7 @@ internal sealed record Target(ImmutableArray<Uri> Nodes, SavedContext? Saved)
 
     /// <summary>Chooses the cluster. If an endpoint is invalid, prints the error and returns null.</summary>
     /// <exception cref="IOException">The file of contexts is needed, and can't be read.</exception>
-    /// <exception cref="ArgumentException">The named context does not exist, or contradicts the variable.</exception>
+    /// <exception cref="ArgumentException">The named context does not exist, or contradicts the endpoints.</exception>
     internal static Target? Of(ParseResult parsed, Terminal terminal, GlobalOptions globals)
     {
         var typed = parsed.GetValue(globals.Endpoints);
@@ -27,8 +27,9 @@ internal sealed record Target(ImmutableArray<Uri> Nodes, SavedContext? Saved)
             : null;
         if (saved is null)
         {
-            var text = string.IsNullOrWhiteSpace(specified) ? DefaultEndpoints : specified;
-            return ParseEndpoints(text, terminal) is { } plain ? new(plain, Saved: null) : null;
+            return ParseEndpoints(specified ?? DefaultEndpoints, terminal) is { } plain
+                ? new(plain, Saved: null)
+                : null;
         }
 
         if (ParseEndpoints(string.Join(',', saved.Endpoints), terminal) is not { } own)
@@ -47,20 +48,22 @@ internal sealed record Target(ImmutableArray<Uri> Nodes, SavedContext? Saved)
             return new(nodes, saved);
         }
 
-        // A variable is easily forgotten, and must not send a command that names one cluster to another.
-        if (typed is null && parsed.GetValue(globals.Context) is not null)
+        // The command names two clusters. Only typed endpoints may win, and only over a variable, which is easily
+        // forgotten or inherited.
+        var isContextTyped = parsed.GetValue(globals.Context) is not null;
+        if (typed is null || isContextTyped)
         {
             throw new ArgumentException(
-                $"RAFT_ENDPOINTS names nodes that are not in the context {saved.Name}. Unset the variable, or omit "
-                    + "--context."
+                $"{(typed is null ? "RAFT_ENDPOINTS" : "--endpoints")} names nodes that are not in the context "
+                    + $"{saved.Name}, which {(isContextTyped ? "--context" : ContextVariable)} names. Remove one of "
+                    + "the two."
             );
         }
 
         if (!parsed.GetValue(globals.Json))
         {
             terminal.Error.WriteLine(
-                $"raftctl: the context {saved.Name} is not used, because "
-                    + $"{(typed is null ? "RAFT_ENDPOINTS" : "--endpoints")} names other nodes."
+                $"raftctl: the context {saved.Name} is not used, because --endpoints names other nodes."
             );
         }
 

@@ -38,7 +38,8 @@ internal static class Examples
         ["put"] =
         [
             "raftctl put config/web '{\"port\":80}' --content-type application/json",
-            "raftctl put config/web @web.json",
+            "raftctl put config/web --file web.json",
+            "raftctl put -- handle @ada",
             "raftctl put seen/n1 up --ttl 30s",
         ],
         ["delete"] = ["raftctl delete config/web", "raftctl delete --prefix config/"],

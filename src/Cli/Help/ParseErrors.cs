@@ -70,7 +70,7 @@ internal static class ParseErrors
                     : parsed.CommandResult;
                 // In 'put --tll 5s key', the parser takes the mistyped option for an argument, and reports the word
                 // that is left over. Name the option instead.
-                yield return Unknown(meantFor, OptionLikeArguments(parsed).FirstOrDefault().Word ?? unknown);
+                yield return Unknown(meantFor, OptionLikeArguments(parsed).FirstOrDefault() ?? unknown);
             }
         }
     }
@@ -84,67 +84,32 @@ internal static class ParseErrors
             ? (CommandResult)parsed.CommandResult.Parent!
             : parsed.CommandResult;
 
-    /// <summary>
-    /// The warning for a word that looks like an option and was taken for a key or a value; null when there is none.
-    /// Scripts store such values on purpose, so the word keeps its meaning.
-    /// </summary>
-    internal static string? WarningOf(ParseResult parsed) =>
-        (
-            from found in OptionLikeArguments(parsed)
-            select $"'{found.Word}' is not an option here, so it is treated as the "
-                + $"{found.Place}. If you mean that, write it after '--'."
-        ).FirstOrDefault();
-
-    /// <summary>Returns an error if the command line would lose its value; otherwise null.</summary>
-    /// <param name="parsed">The command line.</param>
-    /// <param name="isPiped">Whether a pipe or a file gives standard input.</param>
-    internal static string? OfValue(ParseResult parsed, bool isPiped)
-    {
-        // Only commands whose last argument is a value, which defaults to standard input, can lose one.
-        if (parsed.CommandResult.Command.Arguments is not [.., ValueArgument value])
-        {
-            return null;
-        }
-
-        // The value is on the command line, so standard input is not read. That loses a piped value if a mistyped
-        // option has shifted the arguments, as in: echo v | raftctl put --tll key.
-        if (parsed.GetResult(value)?.Tokens is [var word] && word.Value != "-")
-        {
-            return isPiped ? MistypedOption(parsed) : null;
-        }
-
-        return HelpInPlaceOfValue(parsed, value.Name);
-    }
+    /// <summary>The error of a line that parses, but would lose or misplace a value; null if there is none.</summary>
+    internal static string? OfArguments(ParseResult parsed) => MistypedOption(parsed) ?? HelpInPlaceOfValue(parsed);
 
     /// <summary>The error for the first word that looks like an option and is none; null if there is none.</summary>
     private static string? MistypedOption(ParseResult parsed) =>
-        OptionLikeArguments(parsed).FirstOrDefault().Word is { } unknown
-            ? $"{Unknown(parsed.CommandResult, unknown)}\nNothing was written. If it "
-                + "is a key or a value, write it after '--'."
+        OptionLikeArguments(parsed).FirstOrDefault() is { } unknown
+            ? $"{Unknown(parsed.CommandResult, unknown)}\nIf it is a key or a value, write it after '--'."
             : null;
 
     /// <summary>The error for a script's <c>put key "$value"</c> whose value is <c>-h</c>; otherwise null.</summary>
-    private static string? HelpInPlaceOfValue(ParseResult parsed, string valueName)
-    {
-        if (parsed.Tokens is not [.., { Type: TokenType.Argument }, { Type: TokenType.Option } last])
-        {
-            return null;
-        }
-
-        return last.Value is "-h" or "-?" or "--help"
-            ? $"'{last.Value}' asks for help, so nothing was written. If it is the {valueName}, write it after '--'."
+    private static string? HelpInPlaceOfValue(ParseResult parsed) =>
+        parsed.CommandResult.Command.Arguments is [.., ValueArgument value]
+        && parsed.GetResult(value) is not { Tokens.Count: > 0 }
+        && parsed.Tokens is [.., { Type: TokenType.Argument }, { Type: TokenType.Option } last]
+        && last.Value is "-h" or "-?" or "--help"
+            ? $"'{last.Value}' asks for help, so nothing was written. If it is the {value.Name}, write it after '--'."
             : null;
-    }
 
     /// <summary>
-    /// The words before <c>--</c> that look like options and were taken for arguments. <c>Word</c> is the option's name
-    /// without any value, and <c>Place</c> is the name of the argument that took it.
+    /// The words before <c>--</c> that look like options and were taken for arguments, each without any value.
     /// </summary>
-    private static IEnumerable<(string Word, string Place)> OptionLikeArguments(ParseResult parsed) =>
+    private static IEnumerable<string> OptionLikeArguments(ParseResult parsed) =>
         from argument in parsed.CommandResult.Children.OfType<ArgumentResult>()
         from word in argument.Tokens.Intersect(parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash))
         where word.Value is ['-', '-', var first, ..] && char.IsAsciiLetter(first)
-        select (word.Value.Split('=', ' ')[0], argument.Argument.Name);
+        select word.Value.Split('=', ' ')[0];
 
     /// <summary>
     /// Whether a word comes before the command's name, as in <c>tables list</c>, and so was meant as a command.

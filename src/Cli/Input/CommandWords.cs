@@ -46,8 +46,7 @@ internal static class CommandWords
             if (!Utf8.IsValid(rawWords[at]))
             {
                 return $"argument {at - programWordCount + 1} of the command line is not UTF-8 "
-                    + $"('{words[at - programWordCount]}'); pass a binary value in a file ('@file') or on "
-                    + "standard input ('-')";
+                    + $"('{words[at - programWordCount]}'); pass a binary value with --file";
             }
         }
 

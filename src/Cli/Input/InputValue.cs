@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.Shared;
@@ -17,38 +16,9 @@ internal static class InputValue
         CommentHandling = JsonCommentHandling.Skip,
     };
 
-    /// <summary>Creates the argument that gives a value or its source.</summary>
-    /// <param name="name">The argument's name.</param>
-    /// <param name="what">Its description, for the start of the help text.</param>
-    internal static ValueArgument Argument(string name, string what) =>
-        new(name)
-        {
-            Description =
-                $"{what}: text, '-' for standard input (also when left out), '@file' for a file's bytes, "
-                + $"'@@…' for text that begins with '@'.",
-            Arity = ArgumentArity.ZeroOrOne,
-        };
-
-    /// <summary>Reads the value of a command line: standard input when it is left out.</summary>
-    /// <inheritdoc cref="ReadAsync(Terminal, string, CancellationToken)"/>
-    internal static async Task<(byte[] Bytes, string? Type)> ReadAsync(CommandContext context, ValueArgument argument)
-    {
-        var specified = context.Parsed.GetValue(argument);
-        var read = await ReadAsync(context.Terminal, specified ?? "-", context.Cancellation);
-        if (specified is null && read.Bytes.Length == 0)
-        {
-            // Warn even with --json, which may itself be the value that was mistaken for an option.
-            await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: the {argument.Name} is empty, because standard input was empty; pass '' or '-' if "
-                    + $"that is intended. A {argument.Name} that begins with a dash goes after '--'."
-            );
-        }
-
-        return read;
-    }
-
     /// <summary>
-    /// Reads a value. Text from the command line has a content type, and bytes from elsewhere have none.
+    /// Reads what a word stands for: standard input for <c>-</c>, a file for <c>@file</c>, and otherwise its text. Only
+    /// text has a content type.
     /// </summary>
     /// <exception cref="TooLargeException">The value is larger than any node accepts.</exception>
     internal static async Task<(byte[] Bytes, string? Type)> ReadAsync(
@@ -57,27 +27,38 @@ internal static class InputValue
         CancellationToken cancellation
     )
     {
-        if (value == "-")
+        if (value.StartsWith("@@", StringComparison.Ordinal))
         {
-            if (terminal.IsTyped)
-            {
-                await terminal.Error.WriteLineAsync(
-                    "Type the value; Ctrl-D on a line of its own ends it.",
-                    CancellationToken.None
-                );
-            }
-
-            return (await ReadAsync(terminal.In, "standard input", cancellation), null);
+            return Text(value[1..]);
         }
 
-        if (value.StartsWith('@') && !value.StartsWith("@@", StringComparison.Ordinal))
+        return value is "-" or ['@', ..]
+            ? (await ReadFileAsync(terminal, value.TrimStart('@'), cancellation), null)
+            : Text(value);
+    }
+
+    internal static (byte[] Bytes, string? Type) Text(string text) =>
+        (Encoding.UTF8.GetBytes(text), "text/plain; charset=utf-8");
+
+    /// <summary>Reads a file, or standard input for <c>-</c>.</summary>
+    /// <exception cref="TooLargeException">It is larger than any node accepts.</exception>
+    internal static async Task<byte[]> ReadFileAsync(Terminal terminal, string file, CancellationToken cancellation)
+    {
+        if (file != "-")
         {
-            await using var file = await InputFile.OpenAsync(value[1..], cancellation);
-            return (await ReadAsync(file, value[1..], cancellation), null);
+            await using var source = await InputFile.OpenAsync(file, cancellation);
+            return await ReadAsync(source, file, cancellation);
         }
 
-        // An '@' here is the first of '@@', which stands for one.
-        return (Encoding.UTF8.GetBytes(value.StartsWith('@') ? value[1..] : value), "text/plain; charset=utf-8");
+        if (terminal.IsTyped)
+        {
+            await terminal.Error.WriteLineAsync(
+                "Type the value; Ctrl-D on a line of its own ends it.",
+                CancellationToken.None
+            );
+        }
+
+        return await ReadAsync(terminal.In, "standard input", cancellation);
     }
 
     /// <summary>
@@ -112,16 +93,13 @@ internal static class InputValue
     {
         // Accept '@file' too, as for a value.
         file = InputFile.Named(file);
-        if (file == "-" || (file.TrimStart().StartsWith('{') && !File.Exists(file)))
-        {
-            return await ReadObjectAsync(terminal, file, what, cancellation);
-        }
-
-        await using var source = await InputFile.OpenAsync(file, cancellation);
-        return ObjectOf(await ReadAsync(source, file, cancellation), what, hint: "");
+        return file.TrimStart().StartsWith('{') && !File.Exists(file)
+            ? await ReadObjectAsync(terminal, file, what, cancellation)
+            : ObjectOf(await ReadFileAsync(terminal, file, cancellation), what, hint: "");
     }
 
-    private static byte[] ObjectOf(byte[] text, string what, string hint)
+    /// <summary>Checks that bytes are a JSON object. <paramref name="hint"/> follows a syntax error.</summary>
+    internal static byte[] ObjectOf(byte[] text, string what, string hint)
     {
         byte[] bytes;
         try
@@ -208,9 +186,6 @@ internal static class InputValue
 /// <summary>The command was interrupted while it waited for input. Nothing was sent.</summary>
 internal sealed class InputStoppedException(string input, Exception inner)
     : Exception($"interrupted while it waited for {input}: nothing was sent", inner);
-
-/// <summary>A command's last argument, which defaults to standard input.</summary>
-internal sealed class ValueArgument(string name) : Argument<string?>(name);
 
 /// <summary>The input is larger than any node accepts. Nothing was sent.</summary>
 internal sealed class TooLargeException(string message) : Exception(message);

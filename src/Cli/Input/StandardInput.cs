@@ -17,9 +17,7 @@ internal sealed class StandardInput(Stream? input) : SequentialStream
     public override int Read(Span<byte> buffer) =>
         input is not null
             ? input.Read(buffer)
-            : throw new IOException(
-                "standard input is closed: specify a value, '@file', or '</dev/null' for an empty one."
-            );
+            : throw new IOException("standard input is closed: specify a value or a file instead.");
 
     /// <inheritdoc/>
     public override async ValueTask<int> ReadAsync(

@@ -26,17 +26,6 @@ internal static partial class Descriptors
         OperatingSystem.IsWindows()
         || (Control(descriptor, F_GETFD) is >= 0 and var flags && (flags & FD_CLOEXEC) == 0);
 
-    /// <summary>
-    /// Whether a descriptor is a pipe or a file, rather than a terminal, socket or device. Always false except on
-    /// Linux.
-    /// </summary>
-    internal static bool IsPipeOrFile(int descriptor) =>
-        OperatingSystem.IsLinux()
-        && IsInherited(descriptor)
-        && new FileInfo($"/proc/self/fd/{descriptor}").LinkTarget is { } target
-        && !target.StartsWith("/dev/", StringComparison.Ordinal)
-        && !target.StartsWith("socket:", StringComparison.Ordinal);
-
     /// <summary>Waits until a descriptor has bytes or has ended. A signal can end the wait early.</summary>
     internal static bool WaitForInput(int descriptor, TimeSpan timeout)
     {

@@ -129,6 +129,9 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>Whether a healthy node may take long, because it reads rows that it does not return.</summary>
     internal bool MayScan { get; init; }
 
+    /// <summary>Whether the node only says what the write would change.</summary>
+    internal bool IsDryRun { get; init; }
+
     internal bool IsWrite => Body is not null;
 
     internal CallKind Kind

@@ -16,6 +16,7 @@ internal sealed class CallTrace : IDisposable
     private readonly Activity? _activity;
     private readonly Call _call;
     private readonly ClientTelemetry _telemetry;
+    private readonly Action<string, Outcome>? _onWrite;
 
     // The timestamp of the call's start; null if nothing listens to the duration metric.
     private readonly long? _started;
@@ -23,15 +24,16 @@ internal sealed class CallTrace : IDisposable
     private Uri? _endpoint;
     private string? _error;
 
-    private CallTrace(Activity? activity, Call call, ClientTelemetry telemetry)
+    private CallTrace(Activity? activity, Call call, ClientTelemetry telemetry, Action<string, Outcome>? onWrite)
     {
         _activity = activity;
         _call = call;
         _telemetry = telemetry;
+        _onWrite = call is { IsWrite: true, IsDryRun: false } ? onWrite : null;
         _started = telemetry.Start();
     }
 
-    internal static CallTrace Start(Call call, ClientTelemetry telemetry)
+    internal static CallTrace Start(Call call, ClientTelemetry telemetry, Action<string, Outcome>? onWrite)
     {
         var activity = _source.StartActivity(call.Name, ActivityKind.Client);
         if (activity is { IsAllDataRequested: true })
@@ -45,7 +47,7 @@ internal sealed class CallTrace : IDisposable
             }
         }
 
-        return new CallTrace(activity, call, telemetry);
+        return new CallTrace(activity, call, telemetry, onWrite);
     }
 
     /// <summary>
@@ -86,6 +88,11 @@ internal sealed class CallTrace : IDisposable
 
     internal void Responded(Attempt.Responded response)
     {
+        if ((int)response.Status < 300)
+        {
+            _onWrite?.Invoke(_call.Name, Outcome.Applied);
+        }
+
         if (_activity is { IsAllDataRequested: true })
         {
             _ = _activity
@@ -98,6 +105,11 @@ internal sealed class CallTrace : IDisposable
 
     internal void Failed(Exception failure)
     {
+        if (failure is RaftClusterException { Outcome: Outcome.Applied or Outcome.Unknown } late)
+        {
+            _onWrite?.Invoke(_call.Name, late.Outcome);
+        }
+
         _error = failure is RaftClusterException { Code: { } code } ? code : failure.GetType().Name;
         if (_activity is { IsAllDataRequested: true })
         {

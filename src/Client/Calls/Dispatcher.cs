@@ -75,7 +75,7 @@ internal sealed partial class Dispatcher(
     private async Task<Attempt.Responded> SendTracedAsync(Call call, CancellationToken cancellation)
     {
         call = call.Owner is null && GetOwner() is { } owner ? call with { Owner = owner } : call;
-        using var trace = CallTrace.Start(call, _telemetry);
+        using var trace = CallTrace.Start(call, _telemetry, options.OnWrite);
         try
         {
             var response = await SendWithRetriesAsync(call, trace, cancellation);

@@ -72,6 +72,11 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     internal Call Write(string name, HttpMethod method, string target, ReadOnlyMemory<byte> body, WriteOptions write)
     {
         write = user is null ? write : write with { Session = write.Session ?? user };
+        if (options.IdempotencyKeyOf is { } keyOf && write.Idempotency == Idempotency.Automatic)
+        {
+            write = write with { Idempotency = Idempotency.Key(keyOf($"{method.Method} {target}")) };
+        }
+
         var headers = WriteHeaders(write);
         var grantSession = GrantSessionOf(write);
         var otherSitesToken = TokenOfOtherSites(write.Session, target);

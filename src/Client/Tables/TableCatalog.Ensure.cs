@@ -77,7 +77,7 @@ public partial class TableCatalog
         async Task<EnsureResult> SendAsync()
         {
             var call = _requests.Write("table.ensure", HttpMethod.Post, target, body, write);
-            var response = await _dispatcher.SendAsync(call, cancellation);
+            var response = await _dispatcher.SendAsync(call with { IsDryRun = options.DryRun }, cancellation);
             return response.Status is HttpStatusCode.NotFound
                 ? throw new RaftClusterException(response.Failure, endpoint: null)
                 : Requests.Body(response, ClientJson.Default.EnsureResult);

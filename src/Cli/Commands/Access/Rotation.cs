@@ -168,7 +168,7 @@ internal sealed class Rotation(CommandContext context, RaftClusterOptions option
                     if (!await poller.NextAsync())
                     {
                         return Stopped(
-                            ExitCodes.Unavailable,
+                            ExitCodes.OutcomeUnknown,
                             $"{member.Id} did not report within {Durations.Short(within)} that it {goal}: check "
                                 + "that --exec replaces the files that it reads, and see its log",
                             member,

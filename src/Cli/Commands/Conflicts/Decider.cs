@@ -68,8 +68,7 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         start.RedirectStandardInput = start.RedirectStandardOutput = true;
         start.Environment["RAFT_TABLE"] = table;
         start.Environment["RAFT_KEY"] = row.Key;
-        start.Environment["RAFT_ENDPOINTS"] = context.Endpoints;
-        context.PassContextTo(start);
+        context.PassClusterTo(start);
         // PreserveIn passes on the environment variables that are not UTF-8, which .NET would corrupt.
         using var process = ChildProcess.StartWithUtf8(InheritedBytes.PreserveIn(start));
         try

@@ -193,8 +193,7 @@ internal static class HeldRun
         var start = new ProcessStartInfo(command[0], command[1..]) { UseShellExecute = false };
         start.Environment["RAFT_LOCK"] = hold.Fence.Lock;
         start.Environment["RAFT_FENCE"] = hold.Fence.ToString();
-        start.Environment["RAFT_ENDPOINTS"] = context.Endpoints;
-        context.PassContextTo(start);
+        context.PassClusterTo(start);
         start.Environment[HeldProcesses.Variable] = mark;
 
         // Pass environment variables that are not UTF-8 on unchanged, which the runtime would not do.

@@ -53,7 +53,7 @@ internal sealed class SiteCheckCommand(Terminal terminal, GlobalOptions globals)
         var result = await _checker.CompareAsync(context, client, self, site, target: self, mayCreate);
         if (result.Failure is { } failure)
         {
-            return failure.Report(terminal, context.Json);
+            return context.Fail(failure);
         }
 
         if (result.Open is { Count: > 0 } open)

@@ -202,10 +202,7 @@ internal sealed class SiteFailoverCommand(Terminal terminal, GlobalOptions globa
         var open = result.Open;
         if (result.Failure is { } failure)
         {
-            return (failure with { Hint = $"{failure.Hint} Add --no-check to skip the check." }).Report(
-                terminal,
-                context.Json
-            );
+            return context.Fail(failure with { Hint = $"{failure.Hint} Add --no-check to skip the check." });
         }
 
         if (isReal && open.Find(static gap => gap.ConcernsAccess) is { } access)

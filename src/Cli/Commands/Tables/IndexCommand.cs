@@ -13,7 +13,7 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
 
     private readonly Argument<string[]> _columns = new("columns")
     {
-        Description = "Its columns, in the order in which they sort.",
+        Description = "Its columns, in the order in which they sort, separated by spaces or commas.",
         Arity = ArgumentArity.OneOrMore,
     };
 
@@ -43,8 +43,7 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
                     _unique,
                     _noWait,
                 },
-                CreateAsync,
-                namesOtherSites: true
+                CreateAsync
             ),
             Complete(new("list", "Lists a table's indexes with state, rows, size and columns.") { _table }, ListAsync),
             Complete(
@@ -66,36 +65,40 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
             Complete(new("drop", "Drops an index. The rows stay.") { _table, _name }, DropAsync),
         };
 
-    private Command Complete(
-        Command command,
-        Func<CommandContext, IndexCatalog, Task<int>> action,
-        bool namesOtherSites = false
-    )
+    private Command Complete(Command command, Func<CommandContext, IndexCatalog, Task<int>> action) =>
+        Complete(command, (context, client, table) => action(context, client.Table(table).Indexes));
+
+    private Command Complete(Command command, Func<CommandContext, RaftClusterClient, string, Task<int>> action)
     {
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
                 globals,
-                async (context, client) =>
-                {
-                    var table = context.Parsed.GetRequiredValue(_table);
-                    var code = await action(context, client.Table(table).Indexes);
-                    if (namesOtherSites && code == ExitCodes.Ok)
-                    {
-                        await new SharingNotices(context, client, table).OfLocalObjectsAsync();
-                    }
-
-                    return code;
-                }
+                (context, client) => action(context, client, context.Parsed.GetRequiredValue(_table))
             )
         );
         return command;
     }
 
-    private async Task<int> CreateAsync(CommandContext context, IndexCatalog indexes)
+    /// <summary>Splits the words at commas, as 'table ensure' does, unless a column has such a name.</summary>
+    private async Task<string[]> ColumnsAsync(CommandContext context, RaftClusterClient client, string table)
     {
-        var name = context.Parsed.GetRequiredValue(_name);
-        var definition = new IndexDefinition(context.Parsed.GetRequiredValue(_columns))
+        var words = context.Parsed.GetRequiredValue(_columns);
+        if (!Array.Exists(words, static word => word.Contains(',', StringComparison.Ordinal)))
+        {
+            return words;
+        }
+
+        var found = await client.Tables.GetAsync(table, new ReadOptions(), context.Cancellation);
+        var names = (found?.Columns ?? []).Select(static column => column.Name).ToHashSet();
+        const StringSplitOptions Tidy = StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries;
+        return [.. words.SelectMany(word => names.Contains(word) ? new[] { word } : word.Split(',', Tidy))];
+    }
+
+    private async Task<int> CreateAsync(CommandContext context, RaftClusterClient client, string table)
+    {
+        var (indexes, name) = (client.Table(table).Indexes, context.Parsed.GetRequiredValue(_name));
+        var definition = new IndexDefinition(await ColumnsAsync(context, client, table))
         {
             Unique = context.Parsed.GetValue(_unique),
         };
@@ -130,6 +133,7 @@ internal sealed class IndexCommand(Terminal terminal, GlobalOptions globals)
         await terminal.Out.WriteLineAsync(
             context.Json ? Json(index) : $"{WireWords.Of(index.State)}, {Count(index.Rows)} rows"
         );
+        await new SharingNotices(context, client, table).OfLocalObjectsAsync();
         return ExitCodes.Ok;
     }
 

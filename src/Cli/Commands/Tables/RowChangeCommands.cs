@@ -31,14 +31,17 @@ internal static class RowChangeCommands
             command,
             [column, by],
             parsed => RowChange.Add(parsed.GetRequiredValue(column), parsed.GetValue(by)),
-            withLeader: (context, client, row) =>
+            withLeader: (context, client, row, options) =>
                 AddCommand.AddAsync(
                     context,
                     client,
                     row,
                     context.Parsed.GetValue(by),
                     context.Parsed.GetRequiredValue(column),
-                    new WriteOptions { Fences = WriteOptionsOf.AmbientFences(context) }
+                    options with
+                    {
+                        Fences = WriteOptionsOf.AmbientFences(context),
+                    }
                 )
         );
     }
@@ -138,7 +141,7 @@ internal static class RowChangeCommands
         Command command,
         Argument[] arguments,
         Func<ParseResult, RowChange>? change,
-        Func<CommandContext, RaftClusterClient, RowAddress, Task<int>>? withLeader = null
+        Func<CommandContext, RaftClusterClient, RowAddress, WriteOptions, Task<int>>? withLeader = null
     )
     {
         var table = RowCommand.TableName();
@@ -149,7 +152,9 @@ internal static class RowChangeCommands
             command.Add(argument);
         }
 
+        var idempotency = new IdempotencyKeyOption();
         command.Add(ttl);
+        command.Add(idempotency);
         var quorum = new QuorumOptionsOf(command, writes: true);
         command.SetAction(
             CommandContext.ClientAction(
@@ -160,7 +165,7 @@ internal static class RowChangeCommands
                     var rows = client.Table(context.Parsed.GetRequiredValue(table));
                     var name = context.Parsed.GetRequiredValue(key);
                     var options = quorum.ApplyTo(
-                        new WriteOptions { TimeToLive = context.Parsed.GetValue(ttl) },
+                        idempotency.ApplyTo(new WriteOptions { TimeToLive = context.Parsed.GetValue(ttl) }, context),
                         context.Parsed
                     );
 
@@ -171,8 +176,19 @@ internal static class RowChangeCommands
                         && !await IsLeaderlessAsync(client, rows.Name, context.Cancellation)
                     )
                     {
-                        return await withLeader(context, client, rows[name]);
+                        return await withLeader(context, client, rows[name], options);
                     }
+
+                    // A RowChange is sent without a key. That is harmless for a set, but a sum would count twice.
+                    if (withLeader is not null && context.Parsed.GetValue(idempotency) is not null)
+                    {
+                        throw new ArgumentException(
+                            "--idempotency-key can't protect an addition in a leaderless table, which stores no "
+                                + "keys. Nothing was sent. Omit the option, and read the row before you retry."
+                        );
+                    }
+
+                    context.IdempotencyKey = change is null ? context.IdempotencyKey : null;
 
                     var result = await (
                         change is null

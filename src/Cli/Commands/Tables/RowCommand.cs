@@ -94,8 +94,8 @@ internal static class RowCommand
     {
         var table = TableName();
         var key = Key();
-        var value = InputValue.Argument("json", "The row, a JSON object");
-        var command = new Command("put", "Writes a complete row.") { table, key, value };
+        var command = new Command("put", "Writes a complete row.") { table, key };
+        var value = new ValueArgument(command, "json", "The row, a JSON object");
         var expiry = new ExpiryOptionsOf(command, RowChangeCommands.Ttl());
         var write = new WriteOptionsOf(command);
         var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
@@ -106,7 +106,7 @@ internal static class RowCommand
                 async (context, client) =>
                 {
                     var name = context.Parsed.GetRequiredValue(key);
-                    var json = await JsonAsync(context, value, "the row");
+                    var json = await value.ReadObjectAsync(context, "the row");
                     var options = expiry.ApplyTo(quorum.ApplyTo(write.From(context), context.Parsed), context.Parsed);
                     var result = await Rows(context, client, table).PutAsync(name, json, options, context.Cancellation);
                     return await WriteReport.PutAsync(context, name, options, result);
@@ -120,13 +120,12 @@ internal static class RowCommand
     {
         var table = TableName();
         var key = Key();
-        var value = InputValue.Argument("json", "The changes, a JSON object");
         var command = new Command("patch", "Changes some columns of a row (RFC 7396): null removes a field.")
         {
             table,
             key,
-            value,
         };
+        var value = new ValueArgument(command, "json", "The changes, a JSON object");
         var write = new WriteOptionsOf(command);
         var quorum = new QuorumOptionsOf(command, writes: true);
         command.SetAction(
@@ -136,7 +135,7 @@ internal static class RowCommand
                 async (context, client) =>
                 {
                     var name = context.Parsed.GetRequiredValue(key);
-                    var json = await JsonAsync(context, value, "the patch");
+                    var json = await value.ReadObjectAsync(context, "the patch");
                     var options = quorum.ApplyTo(write.From(context), context.Parsed);
                     var result = await Rows(context, client, table)
                         .PatchAsync(name, json, options, context.Cancellation);
@@ -150,8 +149,8 @@ internal static class RowCommand
     private static Command Insert(Terminal terminal, GlobalOptions globals)
     {
         var table = TableName();
-        var value = InputValue.Argument("json", "The row, a JSON object");
-        var command = new Command("insert", "Writes a new row and prints its generated key.") { table, value };
+        var command = new Command("insert", "Writes a new row and prints its generated key.") { table };
+        var value = new ValueArgument(command, "json", "The row, a JSON object");
         var write = new WriteOptionsOf(command, conditions: false);
         var quorum = new QuorumOptionsOf(command, writes: true);
         command.SetAction(
@@ -160,7 +159,7 @@ internal static class RowCommand
                 globals,
                 async (context, client) =>
                 {
-                    var json = await JsonAsync(context, value, "the row");
+                    var json = await value.ReadObjectAsync(context, "the row");
                     var result = await Rows(context, client, table)
                         .InsertAsync(json, quorum.ApplyTo(write.From(context), context.Parsed), context.Cancellation);
                     context.Outcome = Outcome.Applied;
@@ -281,10 +280,6 @@ internal static class RowCommand
 
     private static TableClient Rows(CommandContext context, RaftClusterClient client, Argument<string> table) =>
         client.Table(context.Parsed.GetRequiredValue(table));
-
-    // Reads the JSON object of an argument. An omitted argument counts as "-", which is standard input.
-    private static Task<byte[]> JsonAsync(CommandContext context, Argument<string?> value, string what) =>
-        InputValue.ReadObjectAsync(context.Terminal, context.Parsed.GetValue(value) ?? "-", what, context.Cancellation);
 
     private static Filter FilterOf(System.CommandLine.Parsing.ArgumentResult result, string text)
     {

@@ -313,12 +313,12 @@ internal sealed partial class TableCreateCommand
         }
     }
 
-    /// <summary>Names the columns that would go. Returns whether the user has agreed, if only by --yes.</summary>
-    private async Task<bool> MayNarrowAsync(
-        CommandContext context,
-        TableDefinition? found,
-        IEnumerable<string?> kept
-    ) => await DroppedColumns.ReviewAsync(context, found, kept, Asks(context)) || context.Parsed.GetValue(_yes);
+    /// <summary>Names the columns that go, if the user can agree. Returns whether they have, if only by --yes.</summary>
+    private async Task<bool> MayNarrowAsync(CommandContext context, TableDefinition? found, IEnumerable<string?> kept)
+    {
+        var (asks, isAgreed) = (Asks(context), context.Parsed.GetValue(_yes));
+        return (asks || isAgreed) && (await DroppedColumns.ReviewAsync(context, found, kept, asks) || isAgreed);
+    }
 
     private bool Asks(CommandContext context) => Confirmation.CanAsk(context) && !context.Parsed.GetValue(_yes);
 

@@ -211,12 +211,16 @@ internal static class DefinitionReader
     {
         var text = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
         type = ColumnKind.Find(text);
-        return type is not null
-            ? null
-            : new ValidationError(
-                "",
-                $"must be one of {string.Join(", ", ColumnKind.Names)}{NearestName.Hint(text ?? "", ColumnKind.Names)}"
-            );
+        if (type is not null)
+        {
+            return null;
+        }
+
+        // raftctl and the console call it "time".
+        var hint = text is "time" or "date-time"
+            ? "; a time is \"type\":\"string\" with \"format\":\"date-time\""
+            : NearestName.Hint(text ?? "", ColumnKind.Names);
+        return new ValidationError("", $"must be one of {string.Join(", ", ColumnKind.Names)}{hint}");
     }
 
     private static ValidationError? ReadLimit(JsonElement json, out long? limit)

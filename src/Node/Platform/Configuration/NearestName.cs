@@ -7,8 +7,9 @@ internal static class NearestName
 
     /// <summary>
     /// The known name with the fewest edits to <paramref name="written"/>; null when none is similar enough.
+    /// That allows two edits, or one for every <paramref name="lettersPerEdit"/> letters.
     /// </summary>
-    public static string? Of(string written, IEnumerable<string> known)
+    public static string? Of(string written, IEnumerable<string> known, int lettersPerEdit = 2)
     {
         // If the text starts with a known name, the user probably spelled out an abbreviation.
         if (
@@ -32,8 +33,8 @@ internal static class NearestName
 
         string? nearest = null;
 
-        // A name is similar with two edits, or with edits in up to half of the text. Start just above that limit.
-        var fewest = Math.Max(2, written.Length / 2) + 1;
+        // Start just above the limit.
+        var fewest = Math.Max(2, written.Length / lettersPerEdit) + 1;
         foreach (var name in known)
         {
             // The difference in length is a lower bound of the distance. Checking it first avoids comparing very long
@@ -53,8 +54,8 @@ internal static class NearestName
     }
 
     /// <summary>A suffix for an error message: <c>; did you mean x?</c>, or an empty string.</summary>
-    public static string Hint(string written, IEnumerable<string> known) =>
-        Of(written, known) is { } name ? $"; did you mean {name}?" : "";
+    public static string Hint(string written, IEnumerable<string> known, int lettersPerEdit = 2) =>
+        Of(written, known, lettersPerEdit) is { } name ? $"; did you mean {name}?" : "";
 
     /// <summary>The Levenshtein distance, ignoring case.</summary>
     private static int EditDistance(string from, string to)

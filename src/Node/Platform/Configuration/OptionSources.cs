@@ -93,7 +93,7 @@ internal sealed class OptionSources
             }
             else if (Array.Find(OptionList.All, known => known.Flag == flag) is not { } option)
             {
-                var hint = NearestName.Hint(flag, OptionList.All.Select(known => known.Flag).Append("--check"));
+                var hint = HintFor(flag, OptionList.All.Select(known => known.Flag).Append("--check"));
                 _errors.Add(
                     flag.StartsWith('-')
                         ? Unknown(flag, "option", hint)
@@ -169,7 +169,7 @@ internal sealed class OptionSources
             }
             else
             {
-                var hint = NearestName.Hint(variable, OptionList.All.Select(known => known.Variable));
+                var hint = HintFor(variable, OptionList.All.Select(known => known.Variable));
                 _errors.Add(Unknown(variable, "variable", hint));
             }
         }
@@ -232,7 +232,7 @@ internal sealed class OptionSources
             is not { } option
         )
         {
-            var hint = NearestName.Hint(property.Name, OptionList.All.Select(known => known.Name));
+            var hint = HintFor(property.Name, OptionList.All.Select(known => known.Name));
             _errors.Add(Unknown(source, "option", hint));
             return;
         }
@@ -283,6 +283,10 @@ internal sealed class OptionSources
                 return null;
         }
     }
+
+    // Only a close spelling counts, because a removed option often resembles an unrelated one.
+    private static string HintFor(string name, IEnumerable<string> known) =>
+        NearestName.Hint(name, known, lettersPerEdit: 6);
 
     // After an upgrade, an unknown name is more often a removed option than a typing error.
     private static string Unknown(string name, string kind, string hint) =>

@@ -59,8 +59,9 @@ internal sealed class OfflineArguments
             {
                 parsed.Help = true;
             }
-            else if (switches.Contains(word) && assigned is null)
+            else if (switches.Contains(word))
             {
+                error = assigned is null ? null : $"{word} takes no value";
                 parsed._switches.Add(word);
             }
             else if (!word.StartsWith('-') || word == "-")
@@ -72,7 +73,7 @@ internal sealed class OfflineArguments
             {
                 error = $"{word} is not an option here{NearestName.Hint(word, options.Concat(switches))}";
             }
-            else if (assigned is null && at + 1 == words.Length)
+            else if (assigned is null && (at + 1 == words.Length || IsKnown(Split(words[at + 1]).Word)))
             {
                 error = $"{word} needs a value";
             }
@@ -87,6 +88,8 @@ internal sealed class OfflineArguments
         }
 
         return parsed;
+
+        bool IsKnown(string name) => options.Contains(name) || switches.Contains(name);
     }
 
     /// <summary>Splits <c>--name=value</c> at its equals sign. For any other word the value is null.</summary>

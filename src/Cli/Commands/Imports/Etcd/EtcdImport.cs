@@ -70,7 +70,7 @@ internal sealed class EtcdImport
         _timeLimit = timeLimit;
         _time = context.Terminal.Time;
         _leases = new EtcdLeases(source, target, _time);
-        _writer = new EtcdWriter(target, _leases, Reject);
+        _writer = new EtcdWriter(target, _leases, Reject, context.Steps);
         _transfer = new EtcdTransfer(plan, source, target, _leases, _writer);
         _progress = new ProgressLine(context.Terminal);
 

@@ -10,7 +10,13 @@ namespace RaftCluster.Cli;
 /// <param name="target">The target cluster.</param>
 /// <param name="leases">The leases that the rows are on.</param>
 /// <param name="rejected">Called with a row that can't be written, and the reason. It throws to end the import.</param>
-internal sealed class EtcdWriter(EtcdNodes target, EtcdLeases leases, Action<ByteString, string> rejected)
+/// <param name="steps">Learns that rows were written.</param>
+internal sealed class EtcdWriter(
+    EtcdNodes target,
+    EtcdLeases leases,
+    Action<ByteString, string> rejected,
+    EarlierSteps steps
+)
 {
     // The limits of one request.
     private const int MaxChanges = 1024;
@@ -88,6 +94,7 @@ internal sealed class EtcdWriter(EtcdNodes target, EtcdLeases leases, Action<Byt
             try
             {
                 batch = batch[await ImportAsync(batch, stop)..];
+                steps.Record("etcd.import", Client.Outcome.Applied);
             }
             catch (RpcException gone) when (gone.StatusCode == StatusCode.NotFound && tries++ < Tries)
             {
