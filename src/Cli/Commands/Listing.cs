@@ -89,7 +89,7 @@ internal static class Listing
         );
 
     /// <summary>Prints a line for each row, in batches, until the reader closes the pipe.</summary>
-    internal static async Task<int> PrintAsync(
+    private static async Task<int> PrintAsync(
         CommandContext context,
         IAsyncEnumerable<Row> rows,
         Func<Row, string> lineOf

@@ -29,9 +29,11 @@ internal sealed class RangeOptionsOf
     private readonly Option<bool> _count = new("--count") { Description = "Prints only the number of rows." };
     private readonly Option<bool> _descending = new("--desc") { Description = "Lists the rows in reverse order." };
 
-    internal RangeOptionsOf(Command command)
+    /// <summary>Adds the options to a command. One that needs values gets neither --keys nor --count.</summary>
+    internal RangeOptionsOf(Command command, bool needsValues = false)
     {
-        foreach (var option in (Option[])[_prefix, _start, _end, _limit, _keys, _count, _descending])
+        Option[] withoutValues = needsValues ? [] : [_keys, _count];
+        foreach (var option in (Option[])[_prefix, _start, _end, _limit, .. withoutValues, _descending])
         {
             command.Add(option);
         }

@@ -55,6 +55,7 @@ internal static class Examples
         ["export"] =
         [
             "raftctl export users users.json",
+            "raftctl export users users.xlsx",
             "raftctl export users --format csv",
             "raftctl export kv --prefix config/",
         ],

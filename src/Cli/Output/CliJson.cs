@@ -242,7 +242,6 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 [JsonSerializable(typeof(UndoLine))]
 [JsonSerializable(typeof(EtcdLine))]
 [JsonSerializable(typeof(ExportLine))]
-[JsonSerializable(typeof(ExportedRow))]
 [JsonSerializable(typeof(JsonElement))]
 [JsonSerializable(typeof(TokenLine))]
 [JsonSerializable(typeof(IssuerInfo))]

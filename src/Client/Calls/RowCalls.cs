@@ -255,7 +255,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             cancellation
         );
         var body = ListBody(response);
-        var rows = Array.ConvertAll(body.Items ?? [], item => item.ToRow());
+        var rows = Array.ConvertAll(body.Items ?? [], item => item.ToRow(response.Body));
         var page = new RangePage(body.Revision, rows, body.Next, response.Headers.Source);
         return (page with { Scanned = response.Headers.Scanned }, response.Body.Length);
     }

@@ -48,8 +48,8 @@ public abstract class Operation
             },
             static result =>
             {
-                var body = result.Deserialize(ClientJson.Default.RangeResultBody)!;
-                var rows = Array.ConvertAll(body.Items ?? [], item => item.ToRow());
+                var (body, json) = RangeItem.Read(result, ClientJson.Default.RangeResultBody);
+                var rows = Array.ConvertAll(body.Items ?? [], item => item.ToRow(json));
                 return new RangeResult(rows, body.Count ?? rows.Length, body.More);
             }
         );

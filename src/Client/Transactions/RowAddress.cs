@@ -120,8 +120,10 @@ public readonly record struct RowAddress
             "get",
             Write,
             static result =>
-                result.TryGetProperty("row", out var row) && row.ValueKind is JsonValueKind.Object
-                    ? row.Deserialize(ClientJson.Default.RangeItem)!.ToRow()
+                result.TryGetProperty("row", out var row)
+                && row.ValueKind is JsonValueKind.Object
+                && RangeItem.Read(row, ClientJson.Default.RangeItem) is var (item, json)
+                    ? item.ToRow(json)
                     : null
         );
 

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 
@@ -25,42 +23,6 @@ internal sealed record DeleteBody(long Revision, JsonElement Deleted)
 
 /// <summary>A page of rows, or only their count if that was requested.</summary>
 internal sealed record RangeBody(long Revision, RangeItem[]? Items, string? Next, long? Count);
-
-/// <summary>
-/// A row in a list. <c>value</c> is a JSON string for a row of <c>kv</c>, and the JSON object itself for a row of
-/// another table. It is absent if only keys were requested.
-/// </summary>
-internal sealed record RangeItem(
-    string? Key,
-    byte[]? Key64,
-    JsonElement? Value,
-    string? Value64,
-    string? ContentType,
-    long Revision,
-    long? Created,
-    long Version,
-    long? Lease,
-    long? TtlMs,
-    int? Conflicts = null
-)
-{
-    internal Row ToRow() =>
-        new(Key64 is null ? Key! : KeyText.Of(Key64), Bytes(), ContentType, Revision, Version, Created)
-        {
-            Lease = Lease,
-            Conflicts = Conflicts ?? 0,
-            TimeLeft = TtlMs is { } left ? TimeSpan.FromMilliseconds(left) : null,
-        };
-
-    private byte[] Bytes() =>
-        (Value, Value64) switch
-        {
-            ({ ValueKind: JsonValueKind.String } text, _) => Encoding.UTF8.GetBytes(text.GetString()!),
-            ({ } json, _) => JsonMarshal.GetRawUtf8Value(json).ToArray(),
-            (_, { } base64) => Convert.FromBase64String(base64),
-            _ => [],
-        };
-}
 
 /// <summary>The response to an insert: the key that was made.</summary>
 internal sealed record InsertBody(long Revision, long Version, string Key);

@@ -96,10 +96,10 @@ public sealed class CsvTests : IAsyncLifetime
         await RunAsync($"table create t {Towns}");
         var file = FileOf("key,name,people\n1,Oslo,7.5\n2,Tromsø,1\n", Encoding.Latin1);
 
-        var prompt = await RunAsync($"import {file} --table t --skip-refused", ExitCodes.Rejected);
+        var prompt = await RunAsync($"import {file} --table t --skip-refused", ExitCodes.Usage);
 
-        Assert.Contains("on line 3 is left out: it is not UTF-8", prompt.Error, StringComparison.Ordinal);
-        Assert.Equal(Oslo, await RowsAsync("t"));
+        Assert.Contains("line 3 is not UTF-8 (byte 0xF8)", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal("", await RowsAsync("t"));
     }
 
     [Fact]

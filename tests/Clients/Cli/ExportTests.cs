@@ -156,6 +156,21 @@ public sealed class ExportTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Export_and_row_list_write_the_same_for_the_same_options()
+    {
+        const string Options = "--where n:gt:1 --desc --guard all --bom";
+        await RunAsync("table create t -c zip:string -c n:number");
+        await RunAsync("""row put t a {"zip":"1","n":1}""");
+        await RunAsync("""row put t b {"zip":"3/4","n":2}""");
+        await RunAsync("""row put t c {"zip":"x","n":3}""");
+
+        var export = await RunAsync($"export t --format csv {Options}");
+
+        Assert.Equal("\uFEFFkey,zip,n\nc,x,3\nb,'3/4,2\n", export.Out);
+        Assert.Equal(export.Out, (await RunAsync($"row list t --csv {Options}")).Out);
+    }
+
+    [Fact]
     public async Task Existing_file_is_not_replaced()
     {
         await RunAsync($"export kv {PathOf("kv.json")}");

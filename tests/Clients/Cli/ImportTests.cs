@@ -190,7 +190,7 @@ public sealed class ImportTests : IAsyncLifetime
     [Theory]
     [InlineData("utf-8", true, ExitCodes.Ok, "")]
     [InlineData("utf-16", true, ExitCodes.Ok, "")]
-    [InlineData("utf-16", false, ExitCodes.Ok, "")]
+    [InlineData("utf-16", false, ExitCodes.Usage, "byte-order mark, or is not text: specify --encoding utf-16")]
     [InlineData("utf-16BE", true, ExitCodes.Ok, "")]
     [InlineData("latin1", false, ExitCodes.Usage, "line 2 is not UTF-8 (byte 0xFC)")]
     public async Task A_file_is_read_as_its_editor_saved_it(string codePage, bool hasMark, int code, string said)

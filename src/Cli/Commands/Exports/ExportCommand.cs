@@ -5,7 +5,7 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl export</c>: writes the rows of a table in a form that <c>raftctl import</c> reads.</summary>
+/// <summary><c>raftctl export</c>: writes the rows of a table to a file or to standard output.</summary>
 internal static class ExportCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -19,25 +19,21 @@ internal static class ExportCommand
         };
         var format = new Option<ExportFormat?>("--format")
         {
-            Description = "CSV, a JSON array, or a JSON object on each line. Default: the file's extension, or ndjson.",
-            HelpName = "csv|json|ndjson",
-        };
-        var prefix = new Option<string?>("--prefix")
-        {
-            Description = "Only keys with this prefix.",
-            HelpName = "prefix",
+            Description =
+                "CSV, a JSON array, a JSON object on each line, or a workbook for a spreadsheet. "
+                + "Default: the file's extension, or ndjson.",
+            HelpName = "csv|json|ndjson|xlsx",
         };
         var command = new Command(
             "export",
-            "Exports the rows of a table as of one revision, in a form that 'raftctl import' reads back."
+            "Exports the rows of a table as of one revision: as JSON or CSV, which 'import' reads, or as a workbook."
         )
         {
             table,
             file,
             format,
-            prefix,
         };
-        var read = new ReadOptionsOf(command, terminal);
+        var shared = new ExportOptionsOf(command, terminal, needsValues: true);
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
@@ -45,16 +41,22 @@ internal static class ExportCommand
                 async (context, client) =>
                 {
                     var path = context.Parsed.GetValue(file) is { } named and not "-" ? named : null;
-                    var export = new TableExport(
-                        context,
-                        client,
-                        context.Parsed.GetRequiredValue(table),
-                        context.Parsed.GetValue(format) ?? FormatOf(path),
-                        new RangeQuery { Prefix = context.Parsed.GetValue(prefix) }
-                    );
+                    var chosen = context.Parsed.GetValue(format) ?? FormatOf(path);
+                    if (chosen is not ExportFormat.Csv && shared.HasCsvOptions(context.Parsed.CommandResult))
+                    {
+                        throw new ArgumentException("--guard and --bom apply only to CSV.");
+                    }
+
+                    if (chosen is ExportFormat.Xlsx && path is null)
+                    {
+                        throw new ArgumentException("A workbook needs a file: specify one, such as rows.xlsx.");
+                    }
+
+                    var plan = shared.PlanOf(context.Parsed, context.Parsed.GetRequiredValue(table), chosen);
+                    var export = new TableExport(context, client, plan);
                     try
                     {
-                        return await RunAsync(context, export, await read.FromAsync(context, client), path);
+                        return await RunAsync(context, export, await shared.ReadOptionsAsync(context, client), path);
                     }
                     catch (Exception failed) when (FailureOf(failed) is { } failure)
                     {
@@ -70,9 +72,10 @@ internal static class ExportCommand
         Path.GetExtension(path)?.ToUpperInvariant() switch
         {
             ".CSV" => ExportFormat.Csv,
+            ".XLSX" => ExportFormat.Xlsx,
             ".JSON" => ExportFormat.Json,
             null or "" or ".NDJSON" or ".JSONL" => ExportFormat.Ndjson,
-            _ => throw new ArgumentException($"Specify --format csv, json or ndjson for the file {path}."),
+            _ => throw new ArgumentException($"Specify --format csv, json, ndjson or xlsx for the file {path}."),
         };
 
     private static async Task<int> RunAsync(

@@ -1,66 +1,55 @@
-using System.Text;
-using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Reads the rows of a table at one revision, and writes them in a format that keeps them unchanged.</summary>
-internal sealed class TableExport(
-    CommandContext context,
-    RaftClusterClient client,
-    string name,
-    ExportFormat format,
-    RangeQuery query
-)
+/// <summary>Reads rows at one revision, and writes them for <c>export</c> and <c>row list --csv</c>.</summary>
+internal sealed class TableExport(CommandContext context, RaftClusterClient client, ExportPlan plan)
 {
-    private const int BufferChars = 64 << 10;
-    private const string OtherFormats = "use --format json or ndjson";
+    internal const string OtherFormats = "use --format json or ndjson";
 
-    /// <summary>Ends output that can't be taken back. Its unclosed quote is an error in both CSV and JSON.</summary>
-    private const string Incomplete = "\"raftctl: this export is incomplete\n";
-
-    private readonly StringBuilder _pending = new();
     private long _rows;
     private long _expiring;
     private long _leased;
     private long _conflicting;
 
-    private bool IsKv => name == "kv";
-
     /// <summary>Writes the export.</summary>
     /// <param name="options">How to read the rows.</param>
-    /// <param name="file">The file to write; null for standard output.</param>
+    /// <param name="file">The file to write; null for standard output, which takes no workbook.</param>
     internal async Task<ExportLine> WriteAsync(ReadOptions options, Stream? file)
     {
-        if (IsKv && format is ExportFormat.Csv)
+        var isJson = plan.Format is ExportFormat.Json or ExportFormat.Ndjson;
+        if (plan.IsKv && !isJson)
         {
-            throw new ArgumentException($"CSV can't hold the binary values and content types of kv: {OtherFormats}.");
+            throw new ArgumentException(
+                plan.IsListing
+                    ? "kv has no columns: 'raftctl export kv' writes it as JSON."
+                    : $"Only JSON can hold the binary values and content types of kv: {OtherFormats}."
+            );
         }
 
         var (table, revision) = await PinAsync(options);
-        options = options with { Revision = revision };
 
         // A cluster that was never written to is at revision 0, which a read can't name.
-        var rows =
-            revision is 0 ? AsyncEnumerable.Empty<Row>()
-            : IsKv ? client.ListAsync(query, options, context.Cancellation)
-            : client.Table(name).ListAsync(query, options, context.Cancellation);
-        try
+        var rows = revision is 0 ? AsyncEnumerable.Empty<Row>() : ReadAsync(options with { Revision = revision }, file);
+        if (isJson)
         {
-            await WriteRowsAsync(table, rows, file);
+            using var json = new JsonExport(plan);
+            await json.WriteAsync(rows, context.Terminal, file);
         }
-        catch (Exception failed) when (file is null && !context.Terminal.IsInteractive && failed is not OutputException)
+        else if (plan.Format is ExportFormat.Csv)
         {
-            _ = _pending.Clear().Append(Incomplete);
-            await FlushAsync(file);
-            throw;
+            await new CsvExport(plan, table).WriteAsync(rows, context.Terminal, file);
+        }
+        else
+        {
+            await WorkbookExport.WriteAsync(rows, new RowCells(table, plan.Query.KeysOnly), file!);
         }
 
         return new ExportLine(
             _rows,
             revision,
-            _expiring > 0 ? _expiring : null,
-            _leased > 0 ? _leased : null,
+            isJson && _expiring > 0 ? _expiring : null,
+            isJson && _leased > 0 ? _leased : null,
             _conflicting > 0 ? _conflicting : null
         );
     }
@@ -71,19 +60,21 @@ internal sealed class TableExport(
     /// </summary>
     private async Task<(TableDefinition Table, long? Revision)> PinAsync(ReadOptions options)
     {
-        var probe = query with { KeysOnly = true, Limit = 1 };
+        var probe = plan.Query with { KeysOnly = true, Limit = 1 };
         var page = await (
-            IsKv
+            plan.IsKv
                 ? client.ListPageAsync(probe, after: null, options, context.Cancellation)
-                : client.Table(name).ListPageAsync(probe, after: null, options, context.Cancellation)
+                : client.Table(plan.Table).ListPageAsync(probe, after: null, options, context.Cancellation)
         );
-        if (IsKv)
+        if (plan.IsKv)
         {
             return (new TableDefinition(), page.Revision);
         }
 
         // GetAtAsync needs a leader, and an export with --consistency local must work without one.
-        var table = options.Revision is null ? await client.Tables.GetAsync(name, options, context.Cancellation) : null;
+        var table = options.Revision is null
+            ? await client.Tables.GetAsync(plan.Table, options, context.Cancellation)
+            : null;
         if (table is { Leaderless: not null })
         {
             return (table, null);
@@ -92,52 +83,38 @@ internal sealed class TableExport(
         table =
             table?.Revision <= page.Revision
                 ? table
-                : await client.Tables.GetAtAsync(name, page.Revision, context.Cancellation);
+                : await client.Tables.GetAtAsync(plan.Table, page.Revision, context.Cancellation);
         return (
-            table ?? throw new ArgumentException($"The table {name} was dropped during the export."),
+            table ?? throw new ArgumentException($"The table {plan.Table} was dropped during the export."),
             page.Revision
         );
     }
 
-    private async Task WriteRowsAsync(TableDefinition table, IAsyncEnumerable<Row> rows, Stream? file)
+    /// <summary>Lists and counts the rows, and shows the progress.</summary>
+    private async IAsyncEnumerable<Row> ReadAsync(ReadOptions options, Stream? file)
     {
         // Rows that go to the terminal show their own progress.
         var terminal = context.Terminal;
         var progress = new ProgressLine(terminal)
         {
-            IsShown = terminal.IsErrorInteractive && (file is not null || !terminal.IsInteractive),
+            IsShown = !plan.IsListing && terminal.IsErrorInteractive && (file is not null || !terminal.IsInteractive),
         };
-        _ = _pending.Append(
-            format switch
-            {
-                ExportFormat.Csv => CsvListing.HeaderOf(table, CsvGuard.Formulas, keysOnly: false) + "\n",
-                ExportFormat.Json => "[",
-                _ => "",
-            }
-        );
+        var rows = plan.IsKv
+            ? client.ListAsync(plan.Query, options, context.Cancellation)
+            : client.Table(plan.Table).ListAsync(plan.Query, options, context.Cancellation);
         try
         {
             await foreach (var row in rows)
             {
-                _ = format switch
-                {
-                    ExportFormat.Csv => _pending.Append(CsvOf(row, table)).Append('\n'),
-                    ExportFormat.Json => _pending.Append(_rows == 0 ? "\n" : ",\n").Append(JsonOf(row)),
-                    _ => _pending.Append(JsonOf(row)).Append('\n'),
-                };
-                _rows++;
+                yield return row;
                 _expiring += row.TimeLeft is null ? 0 : 1;
                 _leased += row is { Lease: not null, TimeLeft: null } ? 1 : 0;
                 _conflicting += row.Conflicts > 0 ? 1 : 0;
-                if (_pending.Length >= BufferChars)
+                if (++_rows % 256 == 0)
                 {
-                    await FlushAsync(file);
                     progress.Show(Progress);
                 }
             }
-
-            _ = _pending.Append(format is ExportFormat.Json ? "\n]\n" : "");
-            await FlushAsync(file);
         }
         finally
         {
@@ -146,58 +123,7 @@ internal sealed class TableExport(
     }
 
     private FormattableString Progress(double seconds) => $"{_rows:N0} rows, {_rows / seconds:N0}/s";
-
-    private static string CsvOf(Row row, TableDefinition table) =>
-        // An import would give a permanent row the table's default time to live.
-        row.Lease
-            is not null
-        || row.TimeLeft is not null
-        || table.Leaderless?.TimeToLive is not null
-            ? throw new ArgumentException(
-                $"CSV can't hold the expiry of the row {CsvFile.Show(row.Key)}: {OtherFormats}, or "
-                    + "'raftctl row list --csv', which leaves it out."
-            )
-            : CsvListing.LineOf(row, table, CsvGuard.Formulas);
-
-    // The revision tells an import that the row was exported, so that it needs no --format and keeps its expiry.
-    private string JsonOf(Row row)
-    {
-        var hasBytes = IsKv && !System.Text.Unicode.Utf8.IsValid(row.Value.Span);
-        var line = new ExportedRow(
-            RowText.ForDisplay(row.Key),
-            KeyText.HasBytes(row.Key) ? KeyText.ToBytes(row.Key) : null,
-            hasBytes ? null
-                : IsKv ? JsonSerializer.SerializeToElement(row.Text, CliJson.Readable.String)
-                : RowText.Parsed(row.Value),
-            hasBytes ? row.Value.ToArray() : null,
-            IsKv ? row.ContentType : null,
-            row.Revision,
-            row.Lease,
-            (long?)row.TimeLeft?.TotalMilliseconds
-        );
-        return JsonSerializer.Serialize(line, CliJson.Readable.ExportedRow);
-    }
-
-    // Ctrl-C does not cancel a write, so that the output ends after a whole row.
-    private async Task FlushAsync(Stream? file)
-    {
-        var text = file is null ? RowText.ForDisplay(context.Terminal, _pending.ToString()) : _pending.ToString();
-        _ = _pending.Clear();
-        await (file ?? context.Terminal.OutBytes).WriteAsync(Encoding.UTF8.GetBytes(text), CancellationToken.None);
-    }
 }
-
-/// <summary>A row of an export. A key or a value of <c>kv</c> that is not UTF-8 is given in base64.</summary>
-internal sealed record ExportedRow(
-    string Key,
-    byte[]? Key64,
-    JsonElement? Value,
-    byte[]? Value64,
-    string? ContentType,
-    long Revision,
-    long? Lease,
-    long? TtlMs
-);
 
 /// <summary>
 /// The result of an export. A leaderless table has no <c>Revision</c>. <c>Leased</c> counts the rows whose time left is

@@ -184,20 +184,6 @@ internal static class RowCommand
     private static Command List(Terminal terminal, GlobalOptions globals)
     {
         var table = TableName();
-        var where = new Option<Filter[]>("--where", "-w")
-        {
-            Description =
-                "Lists only rows that match column:op:value, with op one of eq, ne, lt, le, gt, ge. "
-                + "With several filters, all must match. Without an index, they read every row of the range.",
-            HelpName = "filter",
-            CustomParser = result => [.. result.Tokens.Select(token => FilterOf(result, token.Value))],
-            Arity = ArgumentArity.OneOrMore,
-        };
-        var index = new Option<string?>("--index")
-        {
-            Description = "Lists the rows in the order of this index, whose columns the filters then narrow.",
-            HelpName = "name",
-        };
         var command = new Command(
             "list",
             "Lists rows: their columns on a terminal (or JSON, if the table has none), tab separated lines in a pipe, "
@@ -205,60 +191,39 @@ internal static class RowCommand
         )
         {
             table,
-            where,
-            index,
         };
         var csv = new Option<bool>("--csv") { Description = "Prints CSV, which spreadsheets and 'import' read." };
-        var guard = new Option<CsvGuard?>("--guard")
-        {
-            Description =
-                "For --csv: which text cells are escaped with a leading apostrophe. 'all' also keeps "
-                + "spreadsheets from converting text such as 00600. Default: formulas.",
-            HelpName = "formulas|all|none",
-        };
-        var bom = new Option<bool>("--bom") { Description = "For --csv: begins with a byte-order mark, for Excel." };
         command.Add(csv);
-        command.Add(guard);
-        command.Add(bom);
+        var shared = new ExportOptionsOf(command, terminal, needsValues: false);
         command.Validators.Add(result =>
         {
-            if (!result.Given(csv) && (result.Given(guard) is not null || result.Given(bom)))
+            if (!result.Given(csv) && shared.HasCsvOptions(result))
             {
                 result.AddError("--guard and --bom require --csv.");
             }
         });
-        var range = new RangeOptionsOf(command);
-        var read = new ReadOptionsOf(command, terminal);
-        var quorum = new QuorumOptionsOf(command, writes: false);
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
                 globals,
                 async (context, client) =>
                 {
-                    var query = range.From(context.Parsed) with
-                    {
-                        Where = [.. context.Parsed.GetValue(where) ?? []],
-                        Index = context.Parsed.GetValue(index),
-                    };
-                    var options = quorum.ApplyTo(await read.FromAsync(context, client), context.Parsed);
+                    var options = await shared.ReadOptionsAsync(context, client);
                     var rows = Rows(context, client, table);
                     if (context.Parsed.GetValue(csv))
                     {
-                        return context.Json || range.Counts(context.Parsed)
-                            ? throw new ArgumentException("--csv can't be used with --json or --count.")
-                            : await CsvListing.PrintAsync(
-                                context,
-                                client,
-                                rows.Name,
-                                query,
-                                options,
-                                context.Parsed.GetValue(guard) ?? CsvGuard.Formulas,
-                                context.Parsed.GetValue(bom)
-                            );
+                        if (context.Json || shared.Range.Counts(context.Parsed))
+                        {
+                            throw new ArgumentException("--csv can't be used with --json or --count.");
+                        }
+
+                        var plan = shared.PlanOf(context.Parsed, rows.Name, ExportFormat.Csv) with { IsListing = true };
+                        _ = await new TableExport(context, client, plan).WriteAsync(options, file: null);
+                        return ExitCodes.Ok;
                     }
 
-                    return range.Counts(context.Parsed)
+                    var query = shared.QueryOf(context.Parsed);
+                    return shared.Range.Counts(context.Parsed)
                         ? await Listing.CountAsync(context, rows.CountAsync(query, options, context.Cancellation))
                         : await Listing.ShowAsync(
                             context,
@@ -280,17 +245,4 @@ internal static class RowCommand
 
     private static TableClient Rows(CommandContext context, RaftClusterClient client, Argument<string> table) =>
         client.Table(context.Parsed.GetRequiredValue(table));
-
-    private static Filter FilterOf(System.CommandLine.Parsing.ArgumentResult result, string text)
-    {
-        try
-        {
-            return Filter.Parse(text);
-        }
-        catch (FormatException wrong)
-        {
-            result.AddError(wrong.Message);
-            return default;
-        }
-    }
 }

@@ -1,0 +1,82 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>The options that <c>export</c> and <c>row list</c> share.</summary>
+internal sealed class ExportOptionsOf
+{
+    private readonly Option<Filter[]> _where = new("--where", "-w")
+    {
+        Description =
+            "Only rows that match column:op:value, with op one of eq, ne, lt, le, gt, ge. "
+            + "With several filters, all must match. Without an index, they read every row of the range.",
+        HelpName = "filter",
+        CustomParser = static result => [.. result.Tokens.Select(token => FilterOf(result, token.Value))],
+        Arity = ArgumentArity.OneOrMore,
+    };
+    private readonly Option<string?> _index = new("--index")
+    {
+        Description = "Lists the rows in the order of this index, whose columns the filters then narrow.",
+        HelpName = "name",
+    };
+    private readonly Option<CsvGuard?> _guard = new("--guard")
+    {
+        Description =
+            "For CSV: which text cells are escaped with a leading apostrophe. 'all' also keeps "
+            + "spreadsheets from converting text such as 00600. Default: formulas.",
+        HelpName = "formulas|all|none",
+    };
+    private readonly Option<bool> _bom = new("--bom")
+    {
+        Description = "For CSV: begins with a byte-order mark, for Excel.",
+    };
+    private readonly ReadOptionsOf _read;
+    private readonly QuorumOptionsOf _quorum;
+
+    internal ExportOptionsOf(Command command, Terminal terminal, bool needsValues)
+    {
+        command.Add(_where);
+        command.Add(_index);
+        command.Add(_guard);
+        command.Add(_bom);
+        Range = new RangeOptionsOf(command, needsValues);
+        _read = new ReadOptionsOf(command, terminal);
+        _quorum = new QuorumOptionsOf(command, writes: false);
+    }
+
+    internal RangeOptionsOf Range { get; }
+
+    internal bool HasCsvOptions(CommandResult result) => result.Given(_guard) is not null || result.Given(_bom);
+
+    internal RangeQuery QueryOf(ParseResult parsed) =>
+        Range.From(parsed) with
+        {
+            Where = [.. parsed.GetValue(_where) ?? []],
+            Index = parsed.GetValue(_index),
+        };
+
+    internal ExportPlan PlanOf(ParseResult parsed, string table, ExportFormat format) =>
+        new(table, QueryOf(parsed), format)
+        {
+            Guard = parsed.GetValue(_guard) ?? CsvGuard.Formulas,
+            HasByteOrderMark = parsed.GetValue(_bom),
+        };
+
+    internal async Task<ReadOptions> ReadOptionsAsync(CommandContext context, RaftClusterClient client) =>
+        _quorum.ApplyTo(await _read.FromAsync(context, client), context.Parsed);
+
+    private static Filter FilterOf(ArgumentResult result, string text)
+    {
+        try
+        {
+            return Filter.Parse(text);
+        }
+        catch (FormatException wrong)
+        {
+            result.AddError(wrong.Message);
+            return default;
+        }
+    }
+}
