@@ -7,8 +7,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// <c>--idempotency-key</c>. A command that writes with <see cref="WriteOptions"/> adds the option itself, and sends the
-/// key as it is. <see cref="Extend"/> gives it to the other commands that write, which derive a key for each request.
+/// <c>--idempotency-key</c>. A command that writes with <see cref="WriteOptions"/> adds the option itself, and sends
+/// the key as it is. <see cref="Extend"/> gives it to the other writing commands, which derive a key for each request.
 /// </summary>
 internal sealed class IdempotencyKeyOption : Option<string?>
 {
@@ -89,7 +89,7 @@ internal sealed class IdempotencyKeyOption : Option<string?>
     private static bool Applies(string path) =>
         path.Split(' ') switch
         {
-            // These change no cluster's rows, or only files.
+            // These change only files, or nothing that a repetition could harm.
             ["" or "up" or "context" or "cert" or "recover" or "log" or "completion" or "exit-codes", ..] => false,
             [_, "compare" or "refresh" or "keep-alive"] => false,
             // These run other programs, or send batches that differ from run to run.

@@ -211,7 +211,6 @@ internal static class ParseErrors
         var expected = type switch
         {
             { IsEnum: true } => "one of " + string.Join(", ", Enum.GetNames(type)).ToLowerInvariant(),
-            _ when type == typeof(bool) => "true or false",
             _ => "an integer, such as 1000",
         };
         return $"{name} must be {expected}, not '{(words is [.., var last] ? last.Value : "")}'";

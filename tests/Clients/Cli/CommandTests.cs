@@ -98,15 +98,14 @@ public sealed class CommandTests : IAsyncLifetime
     [Theory]
     [InlineData("hello", "", "hello")]
     [InlineData("-", "from a pipe", "from a pipe")]
-    [InlineData(null, "from a pipe", "from a pipe")]
     [InlineData("@@home", "", "@home")]
     [InlineData("", "", "")]
-    public async Task Put_takes_its_value_from(string? value, string input, string sent)
+    public async Task Put_takes_its_value_from(string value, string input, string sent)
     {
         _ = _node.On("PUT", "/v1/kv/a", 201, """{"revision":7,"version":1}""");
         var prompt = Prompt(input);
 
-        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync(value is null ? ["put", "a"] : ["put", "a", value]));
+        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("put", "a", value));
         Assert.Equal(sent, Encoding.UTF8.GetString(Assert.Single(_node.Requests).Body));
         Assert.Equal("created, revision 7, version 1", prompt.Out.Trim());
     }

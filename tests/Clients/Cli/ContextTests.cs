@@ -75,11 +75,8 @@ public sealed class ContextTests : IAsyncLifetime
 
     [Theory]
     [InlineData("-e OTHER", "")]
-    [InlineData("-e OTHER --context prod", "")]
-    [InlineData("-e OTHER,PROD --context prod", "")]
     [InlineData("-e OTHER", "RAFT_CONTEXT=prod")]
     [InlineData("", "RAFT_ENDPOINTS=OTHER")]
-    [InlineData("", "RAFT_ENDPOINTS=OTHER RAFT_CONTEXT=prod")]
     public async Task Other_endpoints_win_and_do_not_get_the_token(string flags, string variables)
     {
         Set(variables);
@@ -89,14 +86,18 @@ public sealed class ContextTests : IAsyncLifetime
         Assert.Equal([null], TokensAt(_other));
     }
 
-    [Fact]
-    public async Task Context_flag_that_contradicts_the_variable_sends_nothing()
+    [Theory]
+    [InlineData("--context prod", "RAFT_ENDPOINTS=OTHER")]
+    [InlineData("--json", "RAFT_ENDPOINTS=OTHER RAFT_CONTEXT=prod")]
+    [InlineData("-e OTHER --context prod", "")]
+    [InlineData("-e OTHER,PROD --context prod", "")]
+    public async Task Command_that_names_two_clusters_sends_nothing(string flags, string variables)
     {
-        Set("RAFT_ENDPOINTS=OTHER");
+        Set(variables);
 
-        var prompt = await RunAsync(ExitCodes.Usage, Words("compact --keep 7 --context prod"));
+        var prompt = await RunAsync(ExitCodes.Usage, Words($"compact --keep 7 {flags}"));
 
-        Assert.Contains("RAFT_ENDPOINTS names nodes that are not in", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains("names nodes that are not in the context prod", prompt.Error, StringComparison.Ordinal);
         Assert.Empty(_prod.Requests.Concat(_other.Requests));
     }
 

@@ -44,6 +44,22 @@ public sealed class IndexCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Columns_of_an_index_may_be_separated_by_commas()
+    {
+        await RunAsync("index create users both name,logins");
+
+        Assert.EndsWith("\tname logins", await RunAsync("index list users"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Definition_with_the_type_time_is_told_the_format()
+    {
+        await RunAsync("""table create t --definition {"columns":[{"name":"a","type":"time"}]}""", ExitCodes.Rejected);
+
+        Assert.Contains("date-time", _prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Unique_index_names_duplicates_and_is_built_once_they_are_gone()
     {
         await RunAsync("index create users name name --unique", ExitCodes.Rejected);

@@ -110,21 +110,18 @@ public sealed class InputTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("put a --file=a.json", true)]
-    [InlineData("put a -- --file=a.json", false)]
-    [InlineData("put a -5", false)]
-    [InlineData("put a -----BEGIN", false)]
-    public async Task A_value_that_looks_like_an_option_is_stored_with_a_warning(string words, bool warns)
+    [InlineData("put a -- --file=a.json")]
+    [InlineData("put a -5")]
+    [InlineData("put a -----BEGIN")]
+    [InlineData("put a /h")]
+    public async Task A_value_that_can_be_no_option_is_stored(string words)
     {
         _ = _node.On("PUT", "/v1/kv/a", 201, """{"revision":7,"version":1}""");
         var prompt = new Prompt { Endpoints = _node.Url };
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync(words.Split(' ')));
         Assert.Equal(words.Split(' ')[^1], Encoding.UTF8.GetString(Assert.Single(_node.Requests).Body));
-        Assert.Equal(
-            warns,
-            prompt.Error.Contains("is not an option here, so it is treated as the value", StringComparison.Ordinal)
-        );
+        Assert.Empty(prompt.Error);
     }
 
     [Fact]
@@ -141,7 +138,7 @@ public sealed class InputTests : IAsyncLifetime
             Stop = stop.Token,
         };
 
-        var putting = prompt.RunAsync("put", "a");
+        var putting = prompt.RunAsync("put", "a", "-");
         await stop.CancelAsync();
 
         Assert.Equal(ExitCodes.Interrupted, await putting);
@@ -151,7 +148,7 @@ public sealed class InputTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("exec \"$@\" put a </dev/zero", ExitCodes.Rejected, "standard input has more than 4194304 bytes")]
+    [InlineData("exec \"$@\" put a - </dev/zero", ExitCodes.Rejected, "standard input has more than 4194304 bytes")]
     [InlineData("exec \"$@\" put done v --json >/dev/full", ExitCodes.Local, "\"outcome\":\"applied\"")]
     [InlineData("exec \"$@\" get done >&-", ExitCodes.Local, "standard output is closed")]
     [InlineData("exec \"$@\" put done v >&-", ExitCodes.Ok, "")]

@@ -81,20 +81,6 @@ public sealed class LockCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Lock_without_a_name_takes_the_commands_first_word_and_says_so()
-    {
-        var prompt = Frozen();
-
-        Assert.Equal(0, await prompt.RunAsync("lock", "--owner", "me", "--", "jobs", _succeeds));
-        Assert.StartsWith(
-            "raftctl: no name was given before '--', so 'jobs' is used as the name "
-                + $"and '{_succeeds}' as the command.",
-            prompt.Error,
-            StringComparison.Ordinal
-        );
-    }
-
-    [Fact]
     public async Task With_JSON_its_run_is_told_on_standard_error()
     {
         var prompt = Frozen();

@@ -107,6 +107,38 @@ public sealed class MemberTests
         );
     }
 
+    [Theory]
+    [InlineData(false, "not-applied", ExitCodes.Unavailable)]
+    [InlineData(true, "partly-applied", ExitCodes.OutcomeUnknown)]
+    public async Task Outcome_includes_the_steps_before_the_failure(bool isAdded, string outcome, int exitCode)
+    {
+        const string NoLeader = """{"status":503,"code":"no-leader","outcome":"not-applied"}""";
+        await using var node = await NodeAsync();
+        _ = node.On("POST", "/v1/members", 201, Members);
+        _ = node.Respond(
+            "GET",
+            "/v1/members",
+            _ =>
+                isAdded && !node.Requests.Any(static asked => asked.Line == "POST /v1/members")
+                    ? (200, Members, [])
+                    : (503, NoLeader, [("Content-Type", "application/problem+json")])
+        );
+        var prompt = new Prompt { Endpoints = node.Url };
+
+        var code = await prompt.RunAsync(
+            "member",
+            "replace",
+            "n1",
+            "n2",
+            "http://127.0.0.1:3",
+            "127.0.0.1:4",
+            "--json"
+        );
+
+        var said = JsonElement.Parse(prompt.Error.Trim().Split('\n')[^1]);
+        Assert.Equal((exitCode, outcome), (code, said.GetProperty("outcome").GetString()));
+    }
+
     [Fact]
     public async Task A_replacement_that_does_not_catch_up_removes_nothing()
     {

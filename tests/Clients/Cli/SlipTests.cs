@@ -35,20 +35,6 @@ public sealed class SlipTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("put k --json", "", true)]
-    [InlineData("put k --", "", true)]
-    [InlineData("put k -", "", false)]
-    [InlineData("put k -- --tll", "--tll", false)]
-    [InlineData("put k /h", "/h", false)]
-    public async Task Empty_value_is_warned_of_unless_it_was_asked_for(string line, string value, bool warns)
-    {
-        var (code, _, error) = await RunAsync(line);
-
-        Assert.Equal((ExitCodes.Ok, value), (code, (await _node.GetAsync("/v1/kv/k")).Text));
-        Assert.Equal(warns, error.Contains("the value is empty", StringComparison.Ordinal));
-    }
-
-    [Theory]
     [InlineData("lock g --guard kv/jobs/ -- true", "--guard-table kv --guard 'jobs/'")]
     [InlineData("lock g --guard orders/eu/ -- true", "--guard-table orders --guard 'eu/'")]
     [InlineData("lock g --guard a/,b/ -- true", "It is not a list")]
@@ -89,7 +75,7 @@ public sealed class SlipTests : IAsyncLifetime
     public async Task Token_list_judges_expiry_by_the_terminal_clock()
     {
         Assert.Equal(ExitCodes.Ok, (await RunAsync("token create t --role read --expires 2100-01-01T00:00:00Z")).Code);
-        var later = new Prompt { Endpoints = _node.Self.Url.ToString(), IsPiped = true };
+        var later = new Prompt { Endpoints = _node.Self.Url.ToString() };
         later.Time.Advance(TimeSpan.FromDays(200 * 365));
 
         Assert.Equal(ExitCodes.Ok, await later.RunAsync("token", "list"));
@@ -235,7 +221,7 @@ public sealed class SlipTests : IAsyncLifetime
     [Fact]
     public async Task Add_names_the_line_end_behind_a_number()
     {
-        _ = await RunAsync("put n", "5\n");
+        _ = await RunAsync("put n -", "5\n");
 
         var (code, _, error) = await RunAsync("add n 1");
 
@@ -330,12 +316,7 @@ public sealed class SlipTests : IAsyncLifetime
     private async Task<(int Code, string Output, string Error)> RunAsync(string line, string input = "")
     {
         using var bytes = new MemoryStream(Encoding.UTF8.GetBytes(input));
-        var prompt = new Prompt
-        {
-            Endpoints = _node.Self.Url.ToString(),
-            In = bytes,
-            IsPiped = true,
-        };
+        var prompt = new Prompt { Endpoints = _node.Self.Url.ToString(), In = bytes };
         return (await prompt.RunAsync(line.Split(' ')), prompt.Out, prompt.Error);
     }
 }

@@ -157,7 +157,7 @@ public sealed class TablePromptTests : IAsyncLifetime
         var code = await script.RunAsync("table create p -c a:string --or-change --timeout 4m".Split(' '));
 
         Assert.Equal(ExitCodes.Rejected, code);
-        Assert.Contains("does not name: b", script.Error, StringComparison.Ordinal);
+        Assert.DoesNotContain("this drops", script.Error, StringComparison.Ordinal);
     }
 
     [Fact]

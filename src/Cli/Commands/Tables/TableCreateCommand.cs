@@ -289,7 +289,7 @@ internal sealed partial class TableCreateCommand
         return await TableReport.PrintAsync(context, table, changed, rejectionReason: "its definition has changed");
     }
 
-    /// <summary>Keeps an old script from undoing a drop. Only the node knows of drops, and ensure rejects them.</summary>
+    /// <summary>Keeps an old script from undoing a drop. Only the node knows of drops; ensure rejects them.</summary>
     private async Task RejectRevivalAsync(
         CommandContext context,
         RaftClusterClient client,
@@ -313,7 +313,7 @@ internal sealed partial class TableCreateCommand
         }
     }
 
-    /// <summary>Names the columns that go, if the user can agree. Returns whether they have, if only by --yes.</summary>
+    /// <summary>Names the columns that go, unless nobody can agree. Returns whether the user has agreed.</summary>
     private async Task<bool> MayNarrowAsync(CommandContext context, TableDefinition? found, IEnumerable<string?> kept)
     {
         var (asks, isAgreed) = (Asks(context), context.Parsed.GetValue(_yes));

@@ -261,6 +261,7 @@ public sealed class OptionReaderTests
             { "--data d", "--node is missing: this node's id: 1 to 64 letters, digits, '-', '_' or '.'" },
             { "--node n1", "--data is missing: where this node stores its data; created if it does not exist" },
             { "--node n/1 --data d", "--node 'n/1' is not a valid name: 1 to 64 letters, digits, '-', '_' or '.'" },
+            { "--node n1 --data d --strict-homes", "--strict-homes is not a known option." + IfRemoved },
             { "--node n1 --data d --nodes 3", "--nodes is not a known option; did you mean --node?" + IfRemoved },
             {
                 "--node n1 --data d --election-timeuot=1s",

@@ -237,6 +237,8 @@ public sealed class BackupCommandTests : IAsyncLifetime
     [InlineData("--qick is not an option here; did you mean --quick?", "verify", "f", "--qick")]
     [InlineData("--data is specified twice", "restore", "f", "--data", "d", "--data", "d")]
     [InlineData("--data needs a value", "restore", "f", "--data")]
+    [InlineData("--data needs a value", "restore", "f", "--data", "--node", "n")]
+    [InlineData("--quick takes no value", "verify", "f", "--quick=1")]
     public async Task A_wrong_command_line_is_told(string expected, params string[] words)
     {
         var (code, _, error) = await RunAsync(words);

@@ -24,8 +24,6 @@ internal sealed partial class Prompt
 
     internal bool IsInScript { get; init; }
 
-    internal bool IsPiped { get; init; }
-
     /// <summary>RAFT_FENCE.</summary>
     internal string? Fence { get; init; }
 
@@ -81,7 +79,6 @@ internal sealed partial class Prompt
             IsInteractive = IsInteractive,
             IsTyped = IsTyped,
             IsInScript = IsInScript,
-            IsPiped = IsPiped,
             Environment = name =>
                 Variables.GetValueOrDefault(name)
                 ?? name switch
