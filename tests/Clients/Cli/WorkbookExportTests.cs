@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using System.Xml.Linq;
 using RaftCluster.Cli;
+using RaftCluster.Tests.Node.Features.Sites;
 using RaftCluster.Tests.Node.Http;
 
 namespace RaftCluster.Tests.Cli;
