@@ -112,7 +112,7 @@ public sealed class MemberTests
     [InlineData(true, "partly-applied", ExitCodes.OutcomeUnknown)]
     public async Task Outcome_includes_the_steps_before_the_failure(bool isAdded, string outcome, int exitCode)
     {
-        const string NoLeader = """{"status":503,"code":"no-leader","outcome":"not-applied"}""";
+        const string NoLeader = """{"status":503,"code":"no-leader","outcome":"not-applied","retryable":true}""";
         await using var node = await NodeAsync();
         _ = node.On("POST", "/v1/members", 201, Members);
         _ = node.Respond(

@@ -263,10 +263,7 @@ public sealed class OptionReaderTests
             { "--node n/1 --data d", "--node 'n/1' is not a valid name: 1 to 64 letters, digits, '-', '_' or '.'" },
             { "--node n1 --data d --strict-homes", "--strict-homes is not a known option." + IfRemoved },
             { "--node n1 --data d --nodes 3", "--nodes is not a known option; did you mean --node?" + IfRemoved },
-            {
-                "--node n1 --data d --election-timeuot=1s",
-                "--election-timeuot is not a known option; did you mean --election-timeout?" + IfRemoved
-            },
+            { "--node n1 --data d --wiat=1s", "--wiat is not a known option; did you mean --wait?" + IfRemoved },
             { "--node n1 --data d stray", "'stray' is an unexpected argument" },
             { "--node n1 --data d --node n2", "--node is specified twice" },
             {
