@@ -28,8 +28,8 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("people\tname\tid\r+007.5\tOslo\t1\r", "--key id", Oslo)]
     [InlineData("Key\n\"Towns, of 2027\n\n Key , Name , People ,,\n1, Oslo , 7.5 ,,\n", "", Oslo)]
     [InlineData("sep=;\nkey;name;people\n1;Oslo;7,5\n", "--decimal comma", Oslo)]
-    [InlineData("key,name,people\n1,Bergen,1\n\"1\",\"Oslo\",\"7.5\"\n", "", Oslo)]
-    [InlineData("key,name,people\n1,Oslo,7.5\n1,Bergen,1\n", "--keep-existing", Oslo)]
+    [InlineData("key,name,people\n1,Bergen,1\n\"1\",\"Oslo\",\"7.5\"\n", "--last-wins", Oslo)]
+    [InlineData("key,name,people\n1,NA,NA\n", "", """1={"name":"NA","people":null}""")]
     [InlineData("key,name,people\n1,,\"\"\n", "", """1={"name":"","people":null}""")]
     [InlineData(
         "name\n\"a,\r\nb\"\n",
@@ -57,10 +57,13 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,name,people\n1,a \"b,1\",\n", "line 2", "a quote")]
     [InlineData("key,name,people\n1,a,1\n2,\"b,1\n", "line 3", "a quote")]
     [InlineData("key,name,people\n,a,1\n", "line 2", "its key is empty")]
-    [InlineData("id,name\n1,a\n", "--key", "Line 1 has 'id, name'")]
+    [InlineData("id,name\n1,a\n", "--key", "It has 'id, name'")]
     [InlineData("key,name,mayor\n", "'mayor'", "it has name, people")]
     [InlineData("key,name,x\n1,a,q\n2,b,q\nkey,name\n3,c\n", "line 1", "'x'")]
-    [InlineData("key,name,name\n", "line 1", "'name' twice")]
+    [InlineData("key,name,name\n", "line 1", "'name_2'")]
+    [InlineData("key,name,people\n1,a,1\n2,b,1\n1,c,1\n", "line 4", "line 2 has the same key")]
+    [InlineData("key,name,people\n1,a,5%\n", "line 2", "percent sign")]
+    [InlineData("key,name,people\n1,a,1\nTotal,,1\n", "line 3", "row of totals")]
     [InlineData("key\tname\tpeople\n1\t\\N\t1\n", "line 2", "--escapes")]
     [InlineData(",key,name\nx,1,a\n", "line 2", "--skip-column '#1'")]
     [InlineData("key,name\n1,a\n\0,b\n", "line 3", "NUL")]
@@ -117,12 +120,12 @@ public sealed class CsvTests : IAsyncLifetime
         await RunAsync($"import {file} --table t --key id --create");
 
         Assert.Contains(
-            "zip:string people:number? capital:boolean at:time day:string tags:array mixed:string none:string?",
+            "id:number zip:string people:number? capital:boolean at:time day:string tags:array mixed:any none:string?",
             prompt.Error,
             StringComparison.Ordinal
         );
         Assert.StartsWith(
-            """1={"zip":"20001","people":1.10,"capital":true,"at":"2027-03-01T10:00:00.000000Z","day":""",
+            """1={"id":1,"zip":"20001","people":1.10,"capital":true,"at":"2027-03-01T10:00:00.000000Z","day":""",
             await RowsAsync("t"),
             StringComparison.Ordinal
         );
@@ -188,7 +191,7 @@ public sealed class CsvTests : IAsyncLifetime
         var lines = Enumerable.Range(0, 2_010).Select(static at => $"{at},a{at % 2_009},1\n");
 
         var prompt = await RunAsync(
-            $"import {FileOf("key,name,people\n" + string.Concat(lines) + "7,b,1")} --table t --skip-refused",
+            $"import {FileOf("key,name,people\n" + string.Concat(lines) + "7,b,1")} --table t --skip-refused --last-wins",
             ExitCodes.Rejected
         );
 
@@ -201,21 +204,42 @@ public sealed class CsvTests : IAsyncLifetime
     [Theory, InlineData(""), InlineData("--json")]
     public async Task Repeated_keys_in_one_transaction_are_counted(string option)
     {
-        var prompt = await RunAsync($"import {FileOf("key,a\n1,x\n2,x\n1,y\n1,z")} --table t --create {option}");
+        var prompt = await RunAsync(
+            $"import {FileOf("key,a\n1,x\n2,x\n1,y\n1,z")} --table t --create --last-wins {option}"
+        );
 
         Assert.Contains("2 rows were written over a row with the same key", prompt.Error, StringComparison.Ordinal);
     }
 
     [Theory]
-    [InlineData("", 2)]
-    [InlineData("--batch", 1)]
-    public async Task Rows_of_JSON_share_a_revision_only_on_request(string option, int revisions)
+    [InlineData("", "", 2)]
+    [InlineData("", "--batch", 1)]
+    [InlineData(",\"revision\":1", "", 1)]
+    public async Task Rows_of_JSON_share_a_revision_if_they_are_our_export(string field, string option, int revisions)
     {
         var before = _node.Store.Applied.Revision;
+        var file = FileOf($$"""{"key":"a"{{field}},"value":1} {"key":"b"{{field}},"value":2}""");
 
-        await RunAsync($"import {FileOf("""{"key":"a","value":1} {"key":"b","value":2}""")} {option}");
+        await RunAsync($"import {file} {option}");
 
         Assert.Equal(revisions, _node.Store.Applied.Revision - before);
+    }
+
+    [Fact]
+    public async Task Key_that_repeats_at_the_end_of_a_large_pipe_writes_nothing()
+    {
+        var filler = new string('x', 1_000);
+        var rows = Enumerable.Range(0, 20_000).Select(at => $"{at:d5},{filler}\n");
+        var prompt = new Prompt
+        {
+            Endpoints = _node.Self.Url.AbsoluteUri,
+            Input = $"id,text\n{string.Concat(rows)}00007,again\n",
+        };
+
+        Assert.Equal(ExitCodes.Usage, await prompt.RunAsync("import - --table t --key id --create".Split(' ')));
+
+        Assert.Contains("line 9 has the same key", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal(404, (await _node.GetAsync("/v1/tables/t")).Status);
     }
 
     [Fact]
@@ -229,84 +253,90 @@ public sealed class CsvTests : IAsyncLifetime
     [Theory]
     [InlineData("key,x\n1,5\" disk\n2,3\" disk", "", "1|x=5\" disk 2|x=3\" disk")]
     [InlineData("\"Sum\r\n(EUR)\",key,h:m\n5,1,a", "", "1|Sum (EUR)=5|h_m=a")]
-    [InlineData("key,x\n1,\"15,224\"\n2,980", "--decimal point", "1|x=15224 2|x=980", "--column 'x:string'")]
-    [InlineData("key;x\n1;702.611.150", "--decimal comma", "1|x=702611150", "--column 'x:string'")]
-    [InlineData("key;x\n1;1.150\n2;1,5", "--decimal comma", "1|x=1150 2|x=1.5")]
-    [InlineData("id,x\n1,WA\n\n2,ID\n3,OR", "--key id", "1|x=WA 2|x=ID 3|x=OR", "read as a row")]
-    [InlineData("x,id\nWA,1\n\nID,2\nOR,3", "--key id", "1|x=WA 2|x=ID 3|x=OR", "read as a row")]
-    [InlineData("\"Monitors\nkey,x\n1,27\"\n2,24\"", "", "1|x=27\" 2|x=24\"")]
-    [InlineData("key,x\na,b\n\nc,key", "", "a|x=b c|x=key", "read as a row")]
-    [InlineData("key,x\n\na,KEY", "", "a|x=KEY", "read as a row")]
+    [InlineData("x,id\nWA,1\n\nID,2\nOR,3", "--key id", "1|x=WA|id=1 2|x=ID|id=2 3|x=OR|id=3")]
+    [InlineData("key,x\na,b\n\nc,key", "", "a|x=b c|x=key")]
     [InlineData("key,x\n1,\"a\nkey, b, c\nd\"", "", "1|x=a\nkey, b, c\nd")]
     [InlineData("\"Sorted by\nkey,y\n\"\nkey,x\n1,a", "", "1|x=a")]
-    [InlineData(
-        "key;x;ip\n1;1.219,90;10.100.100.200",
-        "--decimal comma",
-        "1|x=1219.90|ip=10.100.100.200",
-        "ip becomes"
-    )]
-    [InlineData("key;x\n1;1 219,5", "--decimal comma --column x:number", "1|x=1219.5")]
+    [InlineData("Title\na;b\n1;2", "--generate-keys number", "000000001|a=1|b=2")]
+    [InlineData("Sales,Q1\nitem,qty,price\ntea,4,1", "--generate-keys number", "000000001|item=tea|qty=4|price=1")]
+    [InlineData("By,Ann,\nOn,Monday,\n,,\na,b,c\nx,y,z", "--generate-keys number", "000000001|a=x|b=y|c=z")]
+    [InlineData("By,Key\n\nkey,x\n1,a", "--header-line 3", "1|x=a")]
+    [InlineData("land,2023,2024\nNO,1,2", "--key #1", "NO|land=NO|2023=1|2024=2")]
+    [InlineData("x,n\nAda,5\n\nCleo,7", "--generate-keys number", "000000001|x=Ada|n=5 000000002|x=Cleo|n=7")]
+    [InlineData("tags\na\nb;c\nd", "--key tags", "a|tags=a b;c|tags=b;c d|tags=d")]
+    [InlineData(",a,a,a_2,\nFiat,1,2,3,", "--generate-keys number", "000000001|column_1=Fiat|a=1|a_3=2|a_2=3")]
+    [InlineData("id,x\n1.0,a", "--key id", "1|id=1.0|x=a")]
     [InlineData("key\tx\n1\t\\N\n2\t\"a\\nb\\\\N\n3\t", "--escapes backslash", "1|x=null 2|x=\"a\nb\\N 3|x=")]
+    [InlineData("key\tx\n1\tC:\\new", "", "1|x=C:\\new")]
     [InlineData("key,x\n1,NA\n2,\"NA\"", "--null NA", "1|x=null 2|x=NA")]
+    [InlineData("key,x\n1,'=1", "", "1|x==1")]
     [InlineData("key,x\n1,'=1", "--guard none", "1|x='=1")]
+    [InlineData("id,x\n1,'=1", "--key id", "1|id=1|x='=1")]
     [InlineData("a,b\nx/y,z\nx,y/z", "--key a,b", "x%2Fy/z|a=x/y|b=z x/y%2Fz|a=x|b=y/z")]
     [InlineData("a;b, c\nx;1,5\nx;1,5", "--generate-keys number", "000000001|a=x|b, c=1.5 000000002|a=x|b, c=1.5")]
-    [InlineData("By,Key\n\nkey,x\n1,a", "--header-line 3", "1|x=a")]
     [InlineData("key,x\n1,2027-07-01 10:00:00.5", "--time-zone Europe/Oslo", "1|x=2027-07-01T08:00:00.500000Z")]
     [InlineData("key,x\n1,3/1/2027 12:30 AM", "--time-zone -03:30 --date-order mdy", "1|x=2027-03-01T04:00:00.000000Z")]
     [InlineData("key,x\n1,03.01.2027", "--time-zone utc --date-order dmy", "1|x=2027-01-03T00:00:00.000000Z")]
-    [InlineData("key,x\n1,'-' none", "", "1|x=-' none", "--guard none")]
-    [InlineData("id,x\n1,'-' none", "--key id", "1|x='-' none", "--guard all")]
-    [InlineData("key\tx\n1\tC:\\new", "", "1|x=C:\\new", "--escapes")]
-    [InlineData("code,name\nen,English\nkey,x\n1,a", "", "1|x=a", "All lines above line 3 are skipped")]
-    [InlineData("key,x\n1,key", "", "1|x=key", "--header-line")]
-    [InlineData("key,x\n1,5\n2,NA", "", "1|x=5 2|x=NA", "x becomes a string")]
-    [InlineData("key,x\n1,\"10115\"", "", "1|x=10115", "t: x:string")]
-    [InlineData("key,x\n\"1\",\"10115\"", "", "1|x=10115", "t: x:number")]
-    [InlineData("key,x\n1,01067", "--column x:number", "1|x=1067", "leading zeros")]
-    [InlineData("key,x\n1,.097", "", "1|x=.097", "add --column 'x:number'")]
-    [InlineData("key,x\nA,5\nTotal:,5", "", "A|x=5 Total:|x=5", "row of totals")]
-    [InlineData("key;x\na;0,1\nb;0,2\nc;4\nrazem;4,3", "", "a|x=0.1 b|x=0.2 c|x=4 razem|x=4.3", "row of totals")]
-    [InlineData("key,x,pay\na,1,45000\nb,2,61000\nc,3,39000", "", "a|x=1|pay=45000 b|x=2|pay=61000 c|x=3|pay=39000")]
-    [InlineData("key,candidate_id,timeout_ms\n1,10001,30000", "", "1|candidate_id=10001|timeout_ms=30000")]
-    [InlineData("key,paidAt\n1,45292.5", "", "1|paidAt=45292.5", "2024-01-01")]
-    [InlineData("key,start_date\n1,45292", "", "1|start_date=45292", "serial dates")]
-    [InlineData("key,Lieferdatum\n1,45292", "", "1|Lieferdatum=45292", "serial dates")]
-    [InlineData("key,x\n1,45292\n2,2024-01-02", "", "1|x=45292 2|x=2024-01-02", "serial dates")]
-    [InlineData("key,salary\n1,42000\n2,45000\n3,48000", "", "1|salary=42000 2|salary=45000 3|salary=48000")]
-    [InlineData("key,candidate_no,overtime_pay\n1,42000,45000", "", "1|candidate_no=42000|overtime_pay=45000")]
-    [InlineData("key,qty\n1,1\n2,1\n3,1\n4,3", "", "1|qty=1 2|qty=1 3|qty=1 4|qty=3")]
-    [InlineData("key,x\na,70\nb,20\nc,45\nrazem,135", "", "a|x=70 b|x=20 c|x=45 razem|x=135", "row of totals")]
-    [InlineData("x,n\nAda,5\n\nCleo,7", "--generate-keys number", "000000001|x=Ada|n=5 000000002|x=Cleo|n=7")]
+    [InlineData("key,x\nTotal,5\nZ,5", "", "Total|x=5 Z|x=5")]
+    [InlineData("key,x\nA,5\nTotal,5", "--header-line 1", "A|x=5 Total|x=5")]
+    [InlineData("key,candidate,salary\n1,42000,45000", "", "1|candidate=42000|salary=45000")]
     [InlineData("key,date\n1,45292", "--column date:number", "1|date=45292")]
-    public async Task Other_programs_file_is_read_and_doubts_are_named(
-        string csv,
-        string options,
-        string rows,
-        string? said = null
-    )
+    public async Task Other_programs_file_is_read_as_it_was_meant(string csv, string options, string rows)
     {
-        var prompt = await RunAsync($"import {FileOf(csv)} --table t --create {options}");
+        await RunAsync($"import {FileOf(csv)} --table t --create {options}");
 
         Assert.Equal(rows, await CellsAsync());
-        Assert.Equal(said is not null, prompt.Error.Contains("warning:", StringComparison.Ordinal));
-        Assert.Contains(said ?? "Created", prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(',', ".73|#N/A|-.5", "number?", "0.73|null|-0.5")]
+    [InlineData(',', "+5|\u22127|1e3", "number", "5|-7|1e3")]
+    [InlineData(',', "\"2,192,098\"|\"15,224\"|980", "number", "2192098|15224|980")]
+    [InlineData(',', "\"$4,000\"|$5", "number", "4000|5")]
+    [InlineData(',', "52.88%|0|-", "number?", "52.88|0|null")]
+    [InlineData(';', "1.150|1,5|1.219,90", "number", "1150|1.5|1219.90")]
+    [InlineData(',', "5|unknown|7", "any", "5|unknown|7")]
+    [InlineData(',', "true|NA|FALSE", "boolean?", "True|null|False")]
+    [InlineData(',', "2027-03-01T11:00:00+01:00|NaT", "time?", "2027-03-01T10:00:00.000000Z|null")]
+    [InlineData(',', "NO|NA|7", "string", "NO|NA|7")]
+    [InlineData(',', "10115|01067", "string", "10115|01067")]
+    [InlineData(',', "\"10115\"|\"80331\"", "string", "10115|80331")]
+    [InlineData(',', "+47|+1", "string", "+47|+1")]
+    [InlineData(';', "10.100.100.200", "string", "10.100.100.200")]
+    [InlineData(',', "\"\"\"true\"\"\"|a", "any", "true|a")]
+    public async Task Column_gets_the_type_that_its_cells_mean(char separator, string cells, string type, string values)
+    {
+        var lines = cells.Split('|').Select((cell, at) => $"\n{at}{separator}{cell}");
+
+        var prompt = await RunAsync($"import {FileOf($"key{separator}x{string.Concat(lines)}")} --table t --create");
+
+        Assert.Contains($"t: x:{type}\n", prompt.Error.ReplaceLineEndings("\n"), StringComparison.Ordinal);
+        Assert.Equal(string.Join(' ', values.Split('|').Select((value, at) => $"{at}|x={value}")), await CellsAsync());
     }
 
     [Theory]
     [InlineData("By,Key\n\nkey,x\n1,a", "", "--header-line")]
-    [InlineData("By,Key\nOn,Monday\n\nkey,x\n1,a", "", "--header-line")]
-    [InlineData("By,id\nAuthor,Ann\n\nid,name\n1,a", "--key id", "--header-line")]
-    [InlineData("By,id\nAuthor,Ann\n\nname,ID\na,1", "--key id", "--header-line")]
     [InlineData("By,id\nAuthor,Ann\n\nid,2023\n1,5", "--key id", "--header-line")]
-    [InlineData("By,id,asc\nAuthor,Ann,\n,,\nid,name,v\n1,a,x", "--key id", "--header-line")]
-    [InlineData("By,id\n\nID,Name\n1,a\n2,b", "--key id", "--header-line")]
-    [InlineData("Report,Sales\nYear,2024\n\nregion,2024\nN,1", "--key #1", "--header-line")]
     [InlineData("id,R-17\nAuthor,Ann\n\nid,name\n1,a", "--key id", "--header-line")]
-    [InlineData("By,id\nYear,2024\n\nid,2024\n1,5", "--key id", "--header-line")]
-    [InlineData("Report,Sales\n\nregion,2023\nN,1\nS,3", "--key #1", "--header-line")]
-    [InlineData("Title\na;b\n1;2", "--generate-keys uuid", "--header-line")]
-    [InlineData("key,x\n1,a\n1,b", "--unique-keys", "line 3")]
+    [InlineData("Report,Sales\nYear,2024\n\nregion,2024\nN,1", "--key #1", "--header-line")]
+    [InlineData("Sales report,Q1,Oslo\nitem,qty,price\ntea,4,1", "--generate-keys number", "may be line 1")]
+    [InlineData("item,weight\n,kg\ntea,4", "--generate-keys number", "may be line 1")]
+    [InlineData("Title,\nname,city\nAda,Oslo", "--generate-keys number", "may be line 1")]
+    [InlineData("tea,4,1\njam,3,2", "--generate-keys number", "looks like a row")]
+    [InlineData("user,lang,n\n1,en,5\n3,id,200\n4,fr,3", "--key id", "has no column 'id'")]
+    [InlineData("code,name\nen,English\nid,Indonesian\nno,Norwegian", "--key id", "has no column 'id'")]
+    [InlineData("key,x\n1,a\nkey,x\n2,b", "", "repeats the header")]
+    [InlineData("key\tx\ty\n1\t\"a\t5\n2\t12\"\t6", "", "joins 2 lines")]
+    [InlineData("key,x\n1,a\n1,b", "", "--last-wins")]
+    [InlineData("key,x\n1,a", "--last-wins --keep-existing", "can't be used together")]
+    [InlineData("key,x\nA,5\nTotal:,5", "", "row of totals")]
+    [InlineData("key,x\n1,5\n2,about 6\n3,7", "", "--column 'x:string'")]
+    [InlineData("key,x\n1,2\n2,0\n3,\"2,2\"", "", "--column 'x:string'")]
+    [InlineData("key,x,y\n1,\"128,256\",1.5", "", "--decimal")]
+    [InlineData("key,x,y\n1,\"91,267\",1.5\n2,40760,2", "", "--decimal")]
+    [InlineData("key,x\n1,$5\n2,€5", "", "another unit")]
+    [InlineData("key,start_date\n1,45292", "", "serial date")]
+    [InlineData("key,paidAt\n1,45292.5", "", "serial date")]
     [InlineData("key,x\n1,é", "--encoding latin1", "the file is UTF-8")]
     [InlineData("key,x\n1,a", "--encoding ansi", "--encoding takes")]
     [InlineData("key,x\n1,a", "--skip-column y", "--skip-column y")]

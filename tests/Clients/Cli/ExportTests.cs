@@ -60,14 +60,14 @@ public sealed class ExportTests : IAsyncLifetime
             var file = PathOf($"{seed}.{format}");
 
             await RunAsync($"export t{seed} {file}");
-            await RunAsync($"import {file} --table u{seed} --batch");
+            await RunAsync($"import {file} --table u{seed}");
 
             var rows = await RowsAsync($"tables/t{seed}/rows");
             Assert.InRange(rows.Length, 20, 40);
             Assert.Equal(rows, await RowsAsync($"tables/u{seed}/rows"));
             if (format is not "csv")
             {
-                await RunAsync($"import {file} --table new{seed} --create --batch");
+                await RunAsync($"import {file} --table new{seed} --create");
                 Assert.Equal(rows, await RowsAsync($"tables/new{seed}/rows"));
             }
         }
@@ -108,6 +108,23 @@ public sealed class ExportTests : IAsyncLifetime
         var export = await RunAsync("export t --format csv");
         await RunAsync("import - --table u --format csv --create", input: export.ExactOut.Replace(',', separator));
 
+        Assert.Equal(await RowsAsync("tables/t/rows"), await RowsAsync("tables/u/rows"));
+    }
+
+    [Theory, InlineData("csv"), InlineData("ndjson")]
+    public async Task Export_of_an_imported_table_creates_the_same_table(string format)
+    {
+        const string Csv = "id,zip,share,at\n1,00600,.5,2027-03-01T10:00:00Z\n2,10115,NA,";
+        var first = await RunAsync("import - --table t --key id --create", input: Csv);
+
+        var export = await RunAsync($"export t --format {format}");
+        var second = await RunAsync($"import - --table u --format {format} --create", input: export.ExactOut);
+
+        Assert.All(
+            [first.Error, second.Error],
+            static said =>
+                Assert.Contains(": id:number zip:string share:number? at:time?", said, StringComparison.Ordinal)
+        );
         Assert.Equal(await RowsAsync("tables/t/rows"), await RowsAsync("tables/u/rows"));
     }
 

@@ -54,7 +54,12 @@ public sealed class ImportTests : IAsyncLifetime
             { """[[{"key":"a","value":"true"},{"key":"b","value":8080}]]""", "", "2 rows written", "a=true b=8080" },
             { """[{"key":"a","value":"ODA4MA=="}]""", "", "1 rows written", "a=8080" },
             { """{"key":"a","value":"ODA4MA=="}""", "--format raftctl", "1 rows written", "a=ODA4MA==" },
-            { """[{"Key":"a","Flags":3,"Value":"ODA4MA==","LockIndex":0}]""", "", "1 rows written", "a=8080" },
+            {
+                """[{"Key":"a","Flags":3,"Value":"ODA4MA==","LockIndex":0}]""",
+                "--skip-column Flags",
+                "1 rows written",
+                "a=8080"
+            },
             {
                 """{"revision":9,"items":[{"key":"a","value":"8080","revision":1}],"next":null}""",
                 "",
@@ -64,8 +69,8 @@ public sealed class ImportTests : IAsyncLifetime
             { """{"header":{"revision":3},"kvs":null,"count":0}""", "", "0 rows written", "" },
             {
                 "{\"key\":\"a\",\"value\":\"1\"}{\"key\":\"b\",\"value\":\"1\"}\r\n{\"key\":\"a\",\"value\":\"2\"}",
-                "",
-                "3 rows written",
+                "--last-wins",
+                "3 rows written, 1 written over an earlier row of the file",
                 "a=2 b=1"
             },
             {
@@ -157,9 +162,11 @@ public sealed class ImportTests : IAsyncLifetime
             { """[{"key":"a","value":"1","owner":"Ada"}]""", "", ExitCodes.Usage, "'owner', which would be lost" },
             { """{"key":"a","value":"1","value":"2"}""", "", ExitCodes.Usage, "'value' twice" },
             { """{"key":"a","value":"1","Value":"2"}""", "", ExitCodes.Usage, "'Value' twice" },
-            { """[{"id":1,"items":[]}]""", "", ExitCodes.Ok, "'id' is not stored" },
-            { """{"key":"a","value":"1","revision":2,"new":1}""", "", ExitCodes.Ok, "'new' is read as an export's" },
-            { """{"key":"a","value":"1","created":"May"}""", "", ExitCodes.Ok, "'created' is read as an export's" },
+            { """[{"id":1,"items":[]}]""", "", ExitCodes.Usage, "'id' beside a list of exported rows" },
+            { """{"key":"a","value":"1","revision":2,"new":1}""", "", ExitCodes.Usage, "'new', which would be lost" },
+            { """{"key":"a","value":"1","created":"May"}""", "", ExitCodes.Usage, "'created', which would be lost" },
+            { """[{"key":"a","flags":3,"value":""}]""", "", ExitCodes.Usage, "'flags', which would be lost" },
+            { """{"key":"a","value":1} {"key":"a","value":2}""", "", ExitCodes.Usage, "--last-wins" },
             {
                 """{"key":"a","value":{"n":1}}""",
                 "",
@@ -232,8 +239,8 @@ public sealed class ImportTests : IAsyncLifetime
         Assert.Equal("", Rows());
 
         Assert.Equal(ExitCodes.Usage, await piped.RunAsync("import", "-"));
-        Assert.Contains("1 row was written", piped.Error, StringComparison.Ordinal);
-        Assert.Equal("a=1", Rows());
+        Assert.Contains("line 2, byte 24, is not JSON", piped.Error, StringComparison.Ordinal);
+        Assert.Equal("", Rows());
     }
 
     [Fact]
@@ -246,16 +253,16 @@ public sealed class ImportTests : IAsyncLifetime
         );
         var (stopped, whole) = (Prompt(file), Prompt(file));
 
-        Assert.Equal(ExitCodes.Rejected, await stopped.RunAsync("import", "-"));
+        Assert.Equal(ExitCodes.Rejected, await stopped.RunAsync("import", "-", "--last-wins"));
         Assert.Contains(
             "The row 'big' on line 101 was not written, so the import stopped; 100 rows were written.",
             stopped.Error,
             StringComparison.Ordinal
         );
 
-        Assert.Equal(ExitCodes.Rejected, await whole.RunAsync("import", "-", "--skip-refused"));
+        Assert.Equal(ExitCodes.Rejected, await whole.RunAsync("import", "-", "--skip-refused", "--last-wins"));
         Assert.Contains("The row 'big' on line 101 is left out", whole.Error, StringComparison.Ordinal);
-        Assert.Equal("100 rows written, 1 refused", whole.Out.Trim());
+        Assert.Equal("100 rows written, 1 refused, 50 written over an earlier row of the file", whole.Out.Trim());
         Assert.All(Rows().Split(' '), row => Assert.EndsWith("=v1", row, StringComparison.Ordinal));
     }
 
@@ -298,7 +305,7 @@ public sealed class ImportTests : IAsyncLifetime
     private static async Task<List<string>> ReadAsync(Stream file)
     {
         var rows = new List<string>();
-        var reader = new ImportReader(file, format: null, new([], new(TextWriter.Null)));
+        var reader = new ImportReader(file, format: null, new([], new()));
         await foreach (var row in reader.ReadAsync(TestContext.Current.CancellationToken))
         {
             rows.Add($"{row.Line} {row.Key} {row.Value.Length} {row.Error}");

@@ -64,8 +64,20 @@ public sealed class JsonImportTests : IAsyncLifetime
     [InlineData(
         """{"id":1,"a":"2027-03-01T11:00:00+01:00","b":"2027-03-01T10:00:00.000000Z"}""",
         "--key id --column id:any",
-        "id:any a:string b:time",
-        """1={"id":1,"a":"2027-03-01T11:00:00+01:00","b":"2027-03-01T10:00:00.000000Z"}"""
+        "id:any a:time b:time",
+        """1={"id":1,"a":"2027-03-01T10:00:00.000000Z","b":"2027-03-01T10:00:00.000000Z"}"""
+    )]
+    [InlineData(
+        """{"id":1.0,"n":"NA","s":"NA"} {"id":2,"n":5,"s":"NO"}""",
+        "--key id",
+        "id:number n:number? s:string",
+        """1={"id":1.0,"n":null,"s":"NA"} 2={"id":2,"n":5,"s":"NO"}"""
+    )]
+    [InlineData(
+        """{"key":"a","value":{"at":"2027-03-01T11:00:00Z"},"revision":1}""",
+        "",
+        "at:string",
+        """a={"at":"2027-03-01T11:00:00Z"}"""
     )]
     [InlineData(
         """{"id":1,"xml:lang":"en"}""",
@@ -74,7 +86,7 @@ public sealed class JsonImportTests : IAsyncLifetime
         """1={"id":1,"xml:lang":"en"}"""
     )]
     [InlineData("""{"key":"a","value":{"x":1}} {"key":"b","value":{}}""", "", "without columns", """a={"x":1} b={}""")]
-    [InlineData("[id],x\n1,a", "--key [id]", "x:string", """1={"x":"a"}""")]
+    [InlineData("[id],x\n1,a", "--key [id]", "[id]:number x:string", """1={"[id]":1,"x":"a"}""")]
     public async Task File_or_pipe_creates_a_table_with_every_value(
         string json,
         string options,
@@ -96,7 +108,7 @@ public sealed class JsonImportTests : IAsyncLifetime
     [InlineData("{\"id\":1}\n{\"ID\":2}", "--key id", "line 2", "no field 'id'")]
     [InlineData("""[{"id":null}]""", "--key id", "element 1", "its key is empty")]
     [InlineData("""[{"id":{"$oid":"1"}}]""", "--key id", "element 1", "--generate-keys")]
-    [InlineData("""[{"id":1},{"id":"1"}]""", "--key id --unique-keys", "element 2", "the same key")]
+    [InlineData("""[{"id":1},{"id":"1"}]""", "--key id", "element 2", "the same key")]
     [InlineData("""[{"id":1,"a":"\ud800"}]""", "--key id", "element 1", "surrogate")]
     [InlineData("""[{"id":1},7]""", "--key id", "after object 1", "must be a JSON object")]
     [InlineData("[{\"id\":1},\n", "--key id", "line 2", "is not JSON")]
@@ -147,6 +159,21 @@ public sealed class JsonImportTests : IAsyncLifetime
         await RunAsync($"import - --table t --key id {option}", exitCode, Bergen);
 
         Assert.Equal(rows, await RowsAsync("t"));
+    }
+
+    [Fact]
+    public async Task Export_whose_last_row_does_not_fit_the_table_writes_nothing()
+    {
+        await RunAsync("table create t -c n:number");
+
+        var prompt = await RunAsync(
+            "import - --table t",
+            ExitCodes.Usage,
+            """{"key":"a","value":{"n":1}} {"key":"b","value":{"n":"x"}}"""
+        );
+
+        Assert.Contains("type number", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal("", await RowsAsync("t"));
     }
 
     [Fact]

@@ -31,8 +31,8 @@ public sealed class LateImportTests
         await using var node = await StartAsync((504, AtHome("false")), (201, Written));
         var prompt = new Prompt { Endpoints = node.Url, Input = Input + Input };
 
-        Assert.Equal(ExitCodes.NotOnEveryDisk, await prompt.RunAsync("import", "-", "--table", "t"));
-        Assert.Equal("2 rows written", prompt.Out.Trim());
+        Assert.Equal(ExitCodes.NotOnEveryDisk, await prompt.RunAsync("import", "-", "--table", "t", "--last-wins"));
+        Assert.StartsWith("2 rows written", prompt.Out, StringComparison.Ordinal);
         Assert.DoesNotContain("not written", prompt.Error, StringComparison.Ordinal);
     }
 
@@ -95,7 +95,8 @@ public sealed class LateImportTests
     private static async Task<FakeNode> StartAsync(params (int Status, string Body)[] answers)
     {
         var next = 0;
-        return (await FakeNode.StartAsync()).Respond(
+        var node = (await FakeNode.StartAsync()).On("GET", "/v1/tables/t", 200, """{"name":"t"}""");
+        return node.Respond(
             "PUT",
             Row,
             _ =>

@@ -114,7 +114,6 @@ internal static class TextParsers
             Enum.GetValues<CsvGuard>(),
             guard => Assert.Equal(cell, CsvCell.Unguard(CsvCell.Unquote(CsvCell.Write(cell, guard), ',')!, guard))
         );
-        var warnings = new CsvWarnings(TextWriter.Null);
         var options = (input.Length % 3) switch
         {
             0 => new CsvOptions(),
@@ -128,14 +127,8 @@ internal static class TextParsers
         };
         try
         {
-            var table = await CsvProposal.ReadAsync(await OpenAsync(), options, warnings, default);
-            var reader = new CsvReader(
-                await OpenAsync(),
-                table,
-                options,
-                warnings,
-                static () => Task.FromResult(false)
-            );
+            var (table, chosen) = await CsvProposal.ReadAsync(await OpenAsync(), options, default);
+            var reader = new CsvReader(await OpenAsync(), table, chosen, static () => Task.FromResult(false));
             await foreach (var row in reader.ReadAsync(default).Where(static row => row.Error is null))
             {
                 JsonDocument.Parse(row.Value, new() { MaxDepth = input.Length }).Dispose();

@@ -1,26 +1,24 @@
 using System.Text.Json;
+using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Keeps an import of exported rows from losing data unnoticed. It stores only each row's key, value and expiry, so
-/// every other field should be one that an export adds to describe the row.
+/// Keeps an import of exported rows from losing data. It stores only each row's key, value and expiry, so every other
+/// field must be one that an export adds to describe the row. The value must fit the table.
 /// </summary>
-internal sealed class ExportedFields(string[] skipped, CsvWarnings warnings)
+internal sealed class ExportedFields(string[] skipped, TableDefinition table)
 {
-    private const string Remedy =
-        "--table NAME --key key --create imports all fields, and --skip-column leaves one out";
-
     private static readonly HashSet<string> _read =
     [
-        .. "key key64 value value64 contentType ttlMs Key Value flags Flags".Split(' '),
+        .. "key key64 value value64 contentType ttlMs Key Value".Split(' '),
     ];
 
     // The fields that show that a program has exported the row.
     private static readonly HashSet<string> _marks =
     [
         .. "revision found create_revision mod_revision createRevision modRevision".Split(' '),
-        .. "LockIndex ModifyIndex CreateIndex".Split(' '),
+        .. "flags Flags LockIndex ModifyIndex CreateIndex".Split(' '),
     ];
 
     // Exports have these too, but so does ordinary data.
@@ -37,54 +35,65 @@ internal sealed class ExportedFields(string[] skipped, CsvWarnings warnings)
 
     // Only one of "value" and "Value" is read.
     private readonly HashSet<string> _seen = new(StringComparer.OrdinalIgnoreCase);
+    private readonly JsonColumns? _columns = table.Columns is null ? null : new(table);
 
-    /// <summary>Returns why importing a row would lose one of its fields, or null.</summary>
+    /// <summary>Returns why a row would lose one of its fields, or does not fit the table; otherwise null.</summary>
     internal string? Check(JsonRecord record)
     {
-        string[] names = [.. record.Value.EnumerateObject().Select(static field => field.Name)];
-        var isExported = names.Any(_marks.Contains);
+        var row = record.Value;
         _seen.Clear();
-        foreach (var name in names.Where(name => _read.Contains(name) || !skipped.Contains(name)))
+        foreach (var field in row.EnumerateObject())
         {
+            var name = field.Name;
+            if (skipped.Contains(name) && !_read.Contains(name))
+            {
+                continue;
+            }
+
             if (!_seen.Add(name))
             {
                 return $"it has the field {CsvFile.Show(name)} twice: remove or rename one";
             }
 
-            var isMetadata = _metadata.Contains(name);
-            if (_read.Contains(name) || _marks.Contains(name) || (isExported && isMetadata))
+            var isKnown = name switch
             {
-                continue;
-            }
-
-            // A later version of the exporting program may add a field, and jq may have removed those that mark a row.
-            if (!isExported && !isMetadata)
+                "flags" or "Flags" => field.Value.ToString() is "0" or "",
+                "lease" when field.Value.ValueKind is JsonValueKind.Number => true,
+                _ => _read.Contains(name) || _marks.Contains(name) || (_metadata.Contains(name) && IsExported(record)),
+            };
+            if (!isKnown)
             {
-                return $"it has the field {CsvFile.Show(name)}, which would be lost: {Remedy}";
+                return $"it has the field {CsvFile.Show(name)}, which would be lost: --table NAME --key key --create "
+                    + "imports all fields, and --skip-column leaves one out";
             }
-
-            warnings.Add(record.Line, name, $"'{name}' is read as an export's metadata, and is not stored: {Remedy}.");
         }
 
-        var isObject = record.Value.TryGetProperty("value", out var value) && value.ValueKind is JsonValueKind.Object;
-        return
-            Array.Find(skipped, name => _read.Contains(name) || (isObject && value.TryGetProperty(name, out _)))
-                is { } kept
-            ? $"--skip-column can't remove {CsvFile.Show(kept)} from an exported row: remove it first, for example with jq"
-            : null;
+        var isObject = row.TryGetProperty("value", out var value) && value.ValueKind is JsonValueKind.Object;
+        if (
+            Array.Find(skipped, name => _read.Contains(name) || (isObject && value.TryGetProperty(name, out _))) is
+            { } kept
+        )
+        {
+            return $"--skip-column can't remove {CsvFile.Show(kept)} from an exported row: remove it first, for "
+                + "example with jq";
+        }
+
+        return isObject ? _columns?.Check(value) : null;
     }
 
-    /// <summary>Warns of an unknown field of a response, since an ordinary object may have "items" too.</summary>
+    /// <summary>Rejects an unknown field of a response, since an ordinary object may have "items" too.</summary>
     internal void CheckResponse(long line, string name)
     {
-        if (!_ofResponses.Contains(name))
+        if (!_ofResponses.Contains(name) && !skipped.Contains(name))
         {
-            warnings.Add(
-                line,
-                name,
-                $"Its object is read as a list of exported rows, so '{name}' is not stored: --key or "
-                    + "--generate-keys makes the whole object a row."
+            throw new InvalidDataException(
+                $"line {line} has the field {CsvFile.Show(name)} beside a list of exported rows, so it would be lost: "
+                    + "--key or --generate-keys makes the whole object a row, and --skip-column leaves the field out"
             );
         }
     }
+
+    private static bool IsExported(JsonRecord record) =>
+        record.Container is RecordContainer.Etcd or RecordContainer.Node
+        || record.Value.EnumerateObject().Any(static each => _marks.Contains(each.Name));
 }

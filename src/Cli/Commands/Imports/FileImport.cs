@@ -3,8 +3,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// The part of <c>raftctl import</c> for a file or a pipe. A file is read twice: first to validate all rows, so that a
-/// mistake changes nothing, and then to write them. A pipe can't be rewound, and is written as it arrives.
+/// The part of <c>raftctl import</c> for a file or a pipe. All rows are checked before the first is written, so that a
+/// mistake changes nothing. For a new table, the input is read once before that, to infer its columns.
 /// </summary>
 internal sealed class FileImport(
     CommandContext context,
@@ -17,57 +17,23 @@ internal sealed class FileImport(
     /// <summary>The number of concurrent writes, which the client batches into shared requests.</summary>
     private const int Concurrency = 512;
 
-    private readonly CsvWarnings _warnings = new(context.Terminal.Error);
-
-    // The table as it was before the import; null if it is missing, or was not needed.
+    // The table as it was before the import; null if it is missing, or is kv.
     private TableDefinition? _existing;
-    private Task<bool>? _hadRows;
+    private bool _hasListedRows;
+
+    private bool Creates => options.Creates && plan.HasColumns && _existing is null;
 
     /// <summary>Imports the rows that a program has exported. A null format is detected from the rows.</summary>
     internal async Task<int> ExportAsync(ImportFormat? format)
     {
-        if (options.HasUniqueKeys)
-        {
-            throw new ArgumentException("For JSON, --unique-keys requires --key.");
-        }
-
-        IImportReader ReaderOf(Stream text) => new ImportReader(text, format, new(options.Skipped, _warnings));
-        if (!options.Creates || !plan.HasColumns || await FindTableAsync())
-        {
-            return await WriteAsync(ReaderOf, await CheckAsync(ReaderOf));
-        }
-
-        var proposal = new JsonProposal(options);
-        var total = await CheckAsync(ReaderOf, proposal.Add);
-        await CreateAsync(proposal.Decide(), proposal.WhyNoColumns);
-        return await WriteAsync(ReaderOf, total);
+        _existing = plan.HasColumns ? await FindTableAsync() : null;
+        return await JsonAsync((text, table) => new ImportReader(text, format, new(options.Skipped, table)));
     }
 
     /// <summary>Imports each object of a JSON file as a row.</summary>
-    internal async Task<int> ObjectsAsync()
-    {
-        if (await FindTargetAsync("An import with --key or --generate-keys") is { } failed)
-        {
-            return failed;
-        }
-
-        var table = _existing ?? new TableDefinition();
-        IImportReader ReaderOf(Stream text) =>
-            new JsonObjectReader(text, table, options, MayLoseValuesAsync, source.CanRewind);
-        if (_existing is not null)
-        {
-            return await WriteAsync(ReaderOf, await CheckAsync(ReaderOf));
-        }
-
-        var proposal = new JsonProposal(options);
-        var total = await CheckAsync(ReaderOf, proposal.Add);
-        table = proposal.Decide();
-
-        // The rows fit the columns that were inferred from them, but perhaps not those that the user has stated.
-        total = options.Columns is [] ? total : await CheckAsync(ReaderOf);
-        await CreateAsync(table, proposal.WhyNoColumns);
-        return await WriteAsync(ReaderOf, total);
-    }
+    internal async Task<int> ObjectsAsync() =>
+        await FindTargetAsync("An import with --key or --generate-keys")
+        ?? await JsonAsync((text, table) => new JsonObjectReader(text, table, options, MayLoseValuesAsync));
 
     internal async Task<int> CsvAsync()
     {
@@ -76,17 +42,32 @@ internal sealed class FileImport(
             return failed;
         }
 
-        var table =
-            _existing
-            ?? await ReadAheadAsync(text => CsvProposal.ReadAsync(text, options, _warnings, context.Cancellation));
-        IImportReader ReaderOf(Stream text) => new CsvReader(text, table, options, _warnings, MayLoseValuesAsync);
-        var total = await CheckAsync(ReaderOf);
-        if (_existing is null)
+        var (table, chosen) = _existing is null
+            ? await ReadAheadAsync(text => CsvProposal.ReadAsync(text, options, context.Cancellation))
+            : (_existing, options);
+        return await ImportAsync(text => new CsvReader(text, table, chosen, MayLoseValuesAsync), table, null);
+    }
+
+    private async Task<int> JsonAsync(Func<Stream, TableDefinition, IImportReader> readerOf)
+    {
+        var (table, proposal) = (_existing ?? new TableDefinition(), new JsonProposal(options));
+        if (Creates)
         {
-            await CreateAsync(table, whyNoColumns: null);
+            table = await ReadAheadAsync(async text =>
+            {
+                await foreach (var row in readerOf(text, new TableDefinition()).ReadAsync(context.Cancellation))
+                {
+                    if (plan.Matches(row) && !plan.LeavesOut(row) && Checked(row, earlier: null).Error is null)
+                    {
+                        proposal.Add(row);
+                    }
+                }
+
+                return proposal.Decide();
+            });
         }
 
-        return await WriteAsync(ReaderOf, total);
+        return await ImportAsync(text => readerOf(text, table), table, proposal.WhyNoColumns);
     }
 
     /// <summary>Finds the table for CSV or JSON objects. Returns an exit code if the import can't go on.</summary>
@@ -97,7 +78,8 @@ internal sealed class FileImport(
             throw new ArgumentException($"{import} requires a target table: specify --table.");
         }
 
-        if (!await FindTableAsync() && !options.Creates)
+        _existing = await FindTableAsync();
+        if (_existing is null && !options.Creates)
         {
             var hint = "Add --create to create the table, with columns inferred from the file.";
             return context.Fail(ExitCodes.NotFound, "table-absent", $"there is no table '{plan.Table}'", hint);
@@ -111,39 +93,17 @@ internal sealed class FileImport(
             : null;
     }
 
-    /// <summary>Returns whether the table exists. To create it, all rows must be read before they are written.</summary>
-    private async Task<bool> FindTableAsync()
+    private Task<TableDefinition?> FindTableAsync() =>
+        client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation);
+
+    /// <summary>Whether the import could overwrite existing rows, which would lose the columns that the file lacks.</summary>
+    private async Task<bool> MayLoseValuesAsync()
     {
-        _existing = await client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation);
-        if (_existing is null && options.Creates)
+        if (_existing is null || plan.KeepsExisting || options.Replaces)
         {
-            await source.MakeRewindableAsync(context);
+            return false;
         }
 
-        return _existing is not null;
-    }
-
-    private async Task CreateAsync(TableDefinition table, string? whyNoColumns)
-    {
-        var onlyNew = new WriteOptions { When = Precondition.Absent, ThrowOnRefusal = true };
-        _ = await client.Tables.DefineAsync(plan.Table!, table, onlyNew, context.Cancellation);
-        await context.Terminal.Error.WriteLineAsync(
-            whyNoColumns is null
-                ? $"Created the table {plan.Table}: {ColumnText.Of(table)}"
-                : $"Created the table {plan.Table} without columns, because {RowText.Printable(whyNoColumns)}. It "
-                    + "takes any JSON object as a row."
-        );
-    }
-
-    /// <summary>
-    /// Whether the import could overwrite existing rows, which would lose the columns that the file lacks. The first
-    /// answer is kept, so that the import's own rows don't count.
-    /// </summary>
-    private async Task<bool> MayLoseValuesAsync() =>
-        _existing is not null && !plan.KeepsExisting && !options.Replaces && await (_hadRows ??= HasRowsAsync());
-
-    private async Task<bool> HasRowsAsync()
-    {
         var keys = new RangeQuery
         {
             Prefix = plan.To ?? plan.Prefix,
@@ -156,55 +116,88 @@ internal sealed class FileImport(
             .AnyAsync(context.Cancellation);
     }
 
-    private async Task<int> WriteAsync(Func<Stream, IImportReader> readerOf, long? total)
+    private async Task<int> ImportAsync(
+        Func<Stream, IImportReader> readerOf,
+        TableDefinition table,
+        string? whyNoColumns
+    )
     {
-        await using var text = await Utf8Text.OpenAsync(source.Stream, options.Encoding, context.Cancellation);
-        return await new ImportRun(context, client, plan, total).WriteAsync(readerOf(text), Concurrency);
+        using var rows = new CheckedRows();
+        var reader = await ReadAsync(text => CheckAsync(readerOf(text), rows));
+        if (Creates)
+        {
+            var onlyNew = new WriteOptions { When = Precondition.Absent, ThrowOnRefusal = true };
+            _ = await client.Tables.DefineAsync(plan.Table!, table, onlyNew, context.Cancellation);
+            await context.Terminal.Error.WriteLineAsync(
+                whyNoColumns is null
+                    ? $"Created the table {plan.Table}: {ColumnText.Of(table)}"
+                    : $"Created the table {plan.Table} without columns, because {RowText.Printable(whyNoColumns)}. It "
+                        + "takes any JSON object as a row."
+            );
+        }
+
+        var run = new ImportRun(context, client, plan with { Batches = plan.Batches || _hasListedRows }, rows);
+        return await run.WriteAsync(reader, Concurrency);
     }
 
-    /// <summary>Validates the entire file before anything is written. A pipe is written as it arrives.</summary>
-    /// <param name="readerOf">Reads the rows.</param>
-    /// <param name="inspect">Gets each valid row that is to be written.</param>
-    /// <returns>How many rows are to be written; null for a pipe.</returns>
-    private async Task<long?> CheckAsync(Func<Stream, IImportReader> readerOf, Action<ImportedRow>? inspect = null) =>
-        source.CanRewind ? await ReadAheadAsync(text => CountAsync(readerOf(text), inspect)) : null;
-
-    private async Task<long> CountAsync(IImportReader reader, Action<ImportedRow>? inspect)
+    private async Task<IImportReader> CheckAsync(IImportReader reader, CheckedRows rows)
     {
-        var rows = 0L;
         await foreach (var row in reader.ReadAsync(context.Cancellation))
         {
-            // Skip the rows outside the prefix, and those that had a lease and have no usable remaining time.
-            if (!plan.Matches(row) || plan.LeavesOut(row))
+            if (plan.Matches(row))
             {
-                continue;
-            }
-
-            rows++;
-            if (plan.Validate(row) is not { } error)
-            {
-                inspect?.Invoke(row);
-            }
-            else if (!plan.SkipsRejected)
-            {
-                throw new InvalidDataException(
-                    $"{ImportRun.DescribeRow(row)} can't be written, so nothing was imported: {error}"
-                );
+                _hasListedRows |= row.IsListed;
+                rows.Add(plan.LeavesOut(row) ? row : Checked(row, options.Generated is null ? rows : null));
             }
         }
 
-        return rows;
+        return reader;
     }
 
-    /// <summary>Reads the file once, before the pass that writes it, and rewinds it.</summary>
+    /// <summary>Returns the row with what is wrong with it, if such rows are to be skipped.</summary>
+    /// <param name="row">A row that is to be written.</param>
+    /// <param name="earlier">The rows whose keys it may not repeat.</param>
+    /// <exception cref="InvalidDataException">The row stops the import.</exception>
+    private ImportedRow Checked(ImportedRow row, CheckedRows? earlier)
+    {
+        var error = plan.Validate(row);
+        if (error is null && earlier?.FindEarlier(row) is { } line)
+        {
+            if (options.LastWins)
+            {
+                return row with { RepeatsKey = true };
+            }
+
+            error =
+                $"a row on line {line} has the same key: --last-wins keeps the last row of each key, and --key a,b "
+                + "makes a key of several columns";
+        }
+
+        return error is null ? row
+            : plan.SkipsRejected ? row with { Error = error }
+            : throw new InvalidDataException(
+                $"{ImportRun.DescribeRow(row)} can't be written, so nothing was imported: {error}"
+            );
+    }
+
+    /// <summary>Reads the input before the pass that checks it, and rewinds it.</summary>
     private async Task<T> ReadAheadAsync<T>(Func<Stream, Task<T>> read)
     {
-        await using var text = await Utf8Text.OpenAsync(source.Stream, options.Encoding, context.Cancellation);
-        var result = await new ProgressLine(context.Terminal).WhileAsync(
-            Task.Run(() => read(text)),
-            static () => "checking the file"
-        );
+        await source.MakeRewindableAsync(context);
+        var result = await ReadAsync(read);
         source.Stream.Position = 0;
         return result;
+    }
+
+    private async Task<T> ReadAsync<T>(Func<Stream, Task<T>> read)
+    {
+        await using var text = await Utf8Text.OpenAsync(source.Stream, options.Encoding, context.Cancellation);
+
+        // The source of a pipe may be using the terminal.
+        var progress = new ProgressLine(context.Terminal)
+        {
+            IsShown = context.Terminal.IsInteractive && source.CanRewind,
+        };
+        return await progress.WhileAsync(Task.Run(() => read(text)), static () => "checking the file");
     }
 }

@@ -38,7 +38,8 @@ internal sealed class ImportCommand
     private readonly Option<bool> _batch = new("--batch")
     {
         Description =
-            "Writes up to 1,000 rows in one revision, which is much faster. CSV, --key and --generate-keys imply it.",
+            "Writes up to 1,000 rows in one revision also for the exports of etcd and Consul, and for bare keys "
+            + "and values.",
     };
     private readonly Option<bool> _keep = new("--keep-existing") { Description = "Does not overwrite existing rows." };
     private readonly Option<bool> _leased = new("--with-leased")
@@ -59,8 +60,8 @@ internal sealed class ImportCommand
             "Imports rows from CSV with a header, from a JSON array of objects, or from NDJSON.\n\n"
                 + "JSON needs --key or --generate-keys, unless it is the output of 'raftctl export', 'raftctl list "
                 + "--json', 'etcdctl get --prefix -w json' or 'consul kv export'.\n"
-                + "A file is checked to its end before anything is written. If two rows have the same key, the later "
-                + "one wins. If the import is interrupted, run it again.\n\n"
+                + "The input is checked to its end before anything is written. A doubtful cell or a repeated key stops "
+                + "the import. If it is interrupted, run it again.\n\n"
                 + "With --from-etcd it copies a running etcd instead, with its leases, and follows its changes. It "
                 + "takes ETCDCTL_CACERT, ETCDCTL_CERT,\n"
                 + "ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD as etcdctl does."
@@ -95,6 +96,11 @@ internal sealed class ImportCommand
         if (result.GetResult(_to) is not null && result.GetResult(_prefix) is null)
         {
             result.AddError("--to requires --prefix, the key prefix to replace.");
+        }
+
+        if (result.Given(_keep) && _csvOptions.LastWins(result))
+        {
+            result.AddError("--keep-existing and --last-wins can't be used together.");
         }
 
         var stated = result.Given(_format);
@@ -134,7 +140,7 @@ internal sealed class ImportCommand
         }
 
         await using var input = name == "-" ? terminal.In : await InputFile.OpenAsync(name, context.Cancellation);
-        await using var source = new ImportSource(name, input);
+        using var source = new ImportSource(name, input);
         var options = _csvOptions.From(parsed);
         var format = parsed.GetValue(_format);
         var isCsv = format is null ? await LooksLikeCsvAsync(context, source) : format is ImportFormat.Csv;

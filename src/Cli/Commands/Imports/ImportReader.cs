@@ -12,7 +12,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 /// <param name="file">The file's text, in UTF-8.</param>
 /// <param name="format">The file's format; null to detect it.</param>
-/// <param name="fields">Rejects a row that has more than an export's fields.</param>
+/// <param name="fields">Rejects a row that has more than an export's fields, or does not fit the table.</param>
 internal sealed class ImportReader(Stream file, ImportFormat? format, ExportedFields fields) : IImportReader
 {
     internal const string UnpairedSurrogate = "it has an unpaired surrogate, which is not valid Unicode";
@@ -223,12 +223,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format, ExportedFi
 
         // Consul's HTTP API capitalizes the names, and 'consul kv export' does not.
         var name = row.TryGetProperty("Value", out _) ? "Value" : "value";
-        var imported = new ImportedRow(record.Line, key, default)
-        {
-            HasFlags =
-                (row.TryGetProperty("flags", out var flags) || row.TryGetProperty("Flags", out flags))
-                && flags.ToString() is not ("0" or ""),
-        };
+        var imported = new ImportedRow(record.Line, key, default);
         if (!row.TryGetProperty(name, out var value))
         {
             return imported with { Error = "it has no value" };

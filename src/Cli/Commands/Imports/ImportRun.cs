@@ -6,11 +6,15 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Runs one import from a file or a pipe, and counts its results. One loop reads and filters the rows, and many writes
-/// run concurrently. The first failure ends the import, unless it concerns one row and the plan skips such rows. The
-/// total number of rows, for the progress line, is known only for a file.
+/// Writes the checked rows of an import, and counts the results. One loop reads and filters the rows, and many writes
+/// run concurrently. The first failure ends the import, unless it concerns one row and the plan skips such rows.
 /// </summary>
-internal sealed class ImportRun(CommandContext context, RaftClusterClient client, ImportPlan plan, long? total)
+internal sealed class ImportRun(
+    CommandContext context,
+    RaftClusterClient client,
+    ImportPlan plan,
+    CheckedRows checkedRows
+)
 {
     private const int BatchRows = 1_000;
     private const int BatchBytes = 512 << 10;
@@ -20,7 +24,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private readonly ProgressLine _progress = new(context.Terminal);
     private readonly RowImport _writer = new(context, client, plan);
 
-    // Of two rows with the same key the later one wins, so it waits until the earlier one is written.
+    // With --last-wins, the later of two rows with the same key waits until the earlier one is written.
     private readonly ConcurrentDictionary<string, Task> _inFlight = new(StringComparer.Ordinal);
 
     // Counts of rows. The expiring ones were written with a TTL, the expired ones were skipped because too little of it
@@ -36,7 +40,6 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private long _rejected;
     private long _unknown;
     private long _writtenButNotReplicated;
-    private long _withConsulFlags;
 
     // The failure that ends the import, with its row; null while there is none.
     private volatile FatalFailure? _fatal;
@@ -49,12 +52,12 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         {
             // After a failure, writes in flight run to completion so that they are counted.
             await Parallel.ForEachAsync(
-                RowsToWrite(reader),
+                RowsToWrite(),
                 new ParallelOptions { MaxDegreeOfParallelism = concurrency, CancellationToken = context.Cancellation },
                 async (write, _) => await WriteAsync(write)
             );
         }
-        catch (Exception failed) when (failed is InvalidDataException or IOException or OperationCanceledException)
+        catch (Exception failed) when (failed is IOException or OperationCanceledException)
         {
             broken = failed;
         }
@@ -85,11 +88,10 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
 
     /// <summary>Yields the rows to write one by one, each once no other write of its key is in flight.</summary>
     private async IAsyncEnumerable<PendingWrite> RowsToWrite(
-        IImportReader reader,
         [EnumeratorCancellation] CancellationToken cancellation = default
     )
     {
-        var rows = ValidRows(reader, cancellation);
+        var rows = ValidRows(cancellation);
         await foreach (var row in plan.Batches ? WriteBatchesAndYieldRejected(rows) : rows)
         {
             var key = plan.KeyOf(row);
@@ -108,21 +110,14 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         }
     }
 
-    private async IAsyncEnumerable<ImportedRow> ValidRows(
-        IImportReader reader,
-        [EnumeratorCancellation] CancellationToken cancellation
-    )
+    private async IAsyncEnumerable<ImportedRow> ValidRows([EnumeratorCancellation] CancellationToken cancellation)
     {
-        await foreach (var row in reader.ReadAsync(cancellation))
+        foreach (var row in checkedRows.Read())
         {
+            cancellation.ThrowIfCancellationRequested();
             if (_fatal is not null)
             {
                 yield break;
-            }
-
-            if (!plan.Matches(row))
-            {
-                continue;
             }
 
             if (plan.LeavesOut(row))
@@ -137,13 +132,12 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 continue;
             }
 
-            if (plan.Validate(row) is { } error)
+            if (row.Error is { } error)
             {
                 await RejectAsync(row, new InvalidDataException(error));
                 continue;
             }
 
-            _withConsulFlags += row.HasFlags ? 1 : 0;
             yield return row;
         }
     }
@@ -161,16 +155,15 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             await Task.WhenAll(_inFlight.Values);
             var writing = _fatal is null ? TryWriteBatchAsync(batch) : Task.FromResult(true);
 
-            // A checked file is read on while the cluster writes. A pipe's next row may end the import, which must not
-            // happen before the rows in front of it are written.
-            var reading = total is null ? null : ReadBatchAsync();
-            await (reading ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // The next batch is read while the cluster writes. If that fails, this batch is still counted.
+            var reading = ReadBatchAsync();
+            await ((Task)reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             foreach (var row in await writing ? [] : batch)
             {
                 yield return row;
             }
 
-            batch = await (reading ?? ReadBatchAsync());
+            batch = await reading;
         }
 
         async Task<List<ImportedRow>> ReadBatchAsync()
@@ -244,9 +237,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     }
 
     private FormattableString Progress(double seconds) =>
-        total is null
-            ? (FormattableString)$"{_tried:N0} rows, {_tried / seconds:N0}/s"
-            : $"{_tried:N0} of {total:N0} rows, {_tried / seconds:N0}/s";
+        $"{_tried:N0} of {checkedRows.Count:N0} rows, {_tried / seconds:N0}/s";
 
     private async Task WriteAndCountAsync(PendingWrite write)
     {
@@ -346,8 +337,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             RaftClusterException { Code: "table-absent" } =>
                 "Create the table first, with 'raftctl table create'. Then run it again.",
             RaftClusterException { Code: "unauthenticated" } => "Run it again with a valid token.",
-            _ when failure is InvalidDataException || IsRowError(failure) =>
-                "Add --skip-refused to report such rows and continue without them.",
+            _ when IsRowError(failure) => "Add --skip-refused to report such rows and continue without them.",
             _ => "Run it again to write all rows.",
         };
 
@@ -364,14 +354,6 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         if (plan.Batches && _replaced > 0)
         {
             await context.Terminal.Error.WriteLineAsync($"{Rows(_replaced)} written over a row with the same key.");
-        }
-
-        if (_repeated > 0)
-        {
-            await context.Terminal.Error.WriteLineAsync(
-                "warning: the file repeats keys. List several columns in --key for a composite key, or add "
-                    + "--unique-keys to reject such a file."
-            );
         }
 
         if (context.Json)
@@ -401,16 +383,6 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         {
             await context.Terminal.Error.WriteLineAsync(
                 "The file is an incomplete export: it was made with a limit, and the source had more rows."
-            );
-        }
-
-        if (_withConsulFlags > 0)
-        {
-            await context.Terminal.Error.WriteLineAsync(
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{_withConsulFlags} rows had Consul flags, which are not supported and were dropped."
-                )
             );
         }
 

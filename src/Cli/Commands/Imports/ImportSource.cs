@@ -7,11 +7,11 @@ namespace RaftCluster.Cli;
 /// <summary>The file or pipe that an import reads.</summary>
 /// <param name="name">The file's name; <c>-</c> for standard input.</param>
 /// <param name="input">Its bytes. The caller closes this stream.</param>
-internal sealed partial class ImportSource(string name, Stream input) : IAsyncDisposable
+internal sealed partial class ImportSource(string name, Stream input) : IDisposable
 {
     private const int StartBytes = 4 << 10;
 
-    private FileStream? _copy;
+    private Spool? _copy;
 
     internal Stream Stream { get; private set; } = input;
 
@@ -40,7 +40,7 @@ internal sealed partial class ImportSource(string name, Stream input) : IAsyncDi
             : !JsonStart().IsMatch(start);
     }
 
-    /// <summary>Copies a pipe to a temporary file that only this user can read.</summary>
+    /// <summary>Copies a pipe, so that it can be read twice.</summary>
     internal async Task MakeRewindableAsync(CommandContext context)
     {
         if (CanRewind)
@@ -48,25 +48,26 @@ internal sealed partial class ImportSource(string name, Stream input) : IAsyncDi
             return;
         }
 
-        var path = Path.GetTempFileName();
-        _copy = new FileStream(path, FileMode.Open, FileAccess.ReadWrite, FileShare.Delete);
-
-        // The open file stays readable, and nothing is left even if this process is killed.
-        DirectoryEntries.Delete(path);
+        _copy = new Spool();
         Stream = await new ProgressLine(context.Terminal).WhileAsync(
             CopyAsync(_copy),
             static () => "reading the input"
         );
 
-        async Task<Stream> CopyAsync(FileStream copy)
+        async Task<Stream> CopyAsync(Spool copy)
         {
-            await Stream.CopyToAsync(copy, context.Cancellation);
-            copy.Position = 0;
-            return copy;
+            var buffer = new byte[64 << 10];
+            while (await Stream.ReadAsync(buffer, context.Cancellation) is > 0 and var count)
+            {
+                await copy.ForWriting().WriteAsync(buffer.AsMemory(0, count), context.Cancellation);
+            }
+
+            copy.Stream.Position = 0;
+            return copy.Stream;
         }
     }
 
-    public ValueTask DisposeAsync() => _copy?.DisposeAsync() ?? ValueTask.CompletedTask;
+    public void Dispose() => _copy?.Dispose();
 
     /// <summary>Returns the first characters without consuming them. Only those of ASCII are decoded.</summary>
     private async Task<string> PeekAsync(CancellationToken cancellation)

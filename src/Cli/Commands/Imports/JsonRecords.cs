@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
-using System.Text.Unicode;
 
 namespace RaftCluster.Cli;
 
@@ -98,7 +97,7 @@ internal sealed class JsonRecords(Stream file, ExportedFields? export)
 
     /// <summary>Reads the records in order.</summary>
     /// <exception cref="InvalidDataException">
-    /// The file is not JSON or UTF-8, or has other content. The message says where.
+    /// The file is not JSON, or has other content. The message says where.
     /// </exception>
     internal async IAsyncEnumerable<JsonRecord> ReadAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
@@ -255,11 +254,6 @@ internal sealed class JsonRecords(Stream file, ExportedFields? export)
         }
 
         var bytes = _buffer.AsSpan(_begin + begin, (int)reader.BytesConsumed - begin);
-        if (!Utf8.IsValid(bytes))
-        {
-            throw new InvalidDataException(TextErrors.NotUtf8(bytes, line));
-        }
-
         var container = _within.TryPeek(out var within) ? ContainerOf(within) : RecordContainer.File;
         _objects++;
         var (value, error) = export is null ? ParseRow(bytes) : (JsonElement.Parse(bytes, _lenient), null);

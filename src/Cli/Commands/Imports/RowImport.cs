@@ -69,13 +69,11 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     /// <returns>How many of them replaced a row; null if nothing was written, and they must go one by one.</returns>
     internal async Task<int?> PutAllAsync(List<ImportedRow> rows)
     {
-        // A table without a leader has no transactions, and no transaction spans two home sites. With --keep-existing,
-        // two rows with the same key need separate writes, because all conditions are evaluated before the first put.
+        // A table without a leader has no transactions, and no transaction spans two home sites.
         var table = IsForKv ? null : await _table.Value;
         if (
             table?.Leaderless is not null
             || (table?.Home is { } homes && rows.DistinctBy(row => HomeOf(plan.KeyOf(row), homes)).Count() > 1)
-            || (plan.KeepsExisting && rows.DistinctBy(static row => row.Key).Count() < rows.Count)
         )
         {
             return null;

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Text;
 using System.Text.RegularExpressions;
 using nietras.SeparatedValues;
 
@@ -8,32 +7,24 @@ namespace RaftCluster.Cli;
 /// <summary>The cells of a row, one for each heading, or why they can't be read.</summary>
 internal readonly record struct CsvRecord(long Line, string?[] Cells, bool[] IsQuoted, string? Error = null);
 
-/// <summary>
-/// Reads the records of a CSV file as text, and warns of cells that another program may mean otherwise.
-/// </summary>
-internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOptions options, CsvWarnings warnings)
+/// <summary>Reads the records of a CSV file as text, and rejects those that may not be rows.</summary>
+internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOptions options)
 {
-    internal const string NotUtf8 = "is not UTF-8: specify the file's encoding, as in --encoding windows-1252";
-
     private const int MaxBytesToHeader = 256 << 10;
     private const string StrayQuote =
         "it has a quote in the wrong place: put the cell in quotes, and write each quote in it twice";
-    private const string EscapesHint =
-        "--escapes backslash reads PostgreSQL's text format, and --escapes none keeps backslashes";
 
-    private readonly bool _mayBeOwnExport = header.Headings.Any(static heading => heading.TrimStart('_') == "key");
+    private readonly CsvLine _head = header.Line;
 
-    /// <summary>What a cell is to the import. A surplus cell lies beyond the header's last one.</summary>
-    private enum Role
-    {
-        Value,
-        Skipped,
-        RowNumber,
-        Unnamed,
-        Surplus,
-    }
+    // Only an export puts an apostrophe before formulas.
+    private readonly CsvGuard _guard =
+        options.Guard
+        ?? (header.Names.Any(static name => name.TrimStart('_') == "key") ? CsvGuard.Formulas : CsvGuard.None);
 
     internal CsvHeader Header => header;
+
+    private string RowOrNot =>
+        $"--skip-refused leaves it out, and --header-line {_head.Number} makes every line below the header a row";
 
     /// <summary>Reads UTF-8 up to its header.</summary>
     /// <inheritdoc cref="CsvHeaderSearch.Find"/>
@@ -41,25 +32,15 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
         Stream text,
         string[]? columns,
         CsvOptions options,
-        CsvWarnings warnings,
         CancellationToken cancellation
     )
     {
-        var start = new byte[MaxBytesToHeader];
+        var (start, whole) = await Utf8Text.PeekAsync(text, MaxBytesToHeader, cancellation);
         try
         {
-            start = start[..await text.ReadAtLeastAsync(start, start.Length, throwOnEndOfStream: false, cancellation)];
-        }
-        catch (DecoderFallbackException wrong)
-        {
-            throw WrongEncoding(wrong);
-        }
-
-        try
-        {
-            // The stream may be a pipe, so put the bytes that were read, from the header on, back in front of it.
-            var header = CsvHeaderSearch.Find(start, columns, options, warnings);
-            return new CsvFile(new PrefixedStream(start.AsMemory(header.Offset), text), header, options, warnings);
+            var header = CsvHeaderSearch.Find(start, columns, options);
+            await whole.ReadExactlyAsync(start.AsMemory(0, header.Line.Offset), cancellation);
+            return new CsvFile(whole, header, options);
         }
         catch (InvalidDataException noHeader) when (start.AsSpan().TrimStart("[ \t\r\n"u8).StartsWith("{"u8))
         {
@@ -77,9 +58,13 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
     /// <exception cref="InvalidDataException">Quotes or escapes are in doubt, and so are later rows.</exception>
     internal async IAsyncEnumerable<CsvRecord> ReadAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
-        using var text = new CsvText(fromHeader, header.Separator, options.Escapes);
+        using var text = new CsvText(fromHeader, _head.Separator, options.Escapes);
         using var parser = await text.Parser.FromAsync(text, cancellation);
-        long line = header.Line;
+        long line = _head.Number;
+
+        // The first row that is labelled as a total waits, because it is data if other rows follow it.
+        CsvRecord? total = null;
+        var looksForTotal = options.HeaderLine is null;
         while (true)
         {
             CsvRecord record;
@@ -87,15 +72,11 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
             {
                 if (!await parser.MoveNextAsync(cancellation))
                 {
-                    yield break;
+                    break;
                 }
 
                 record = RecordOf(parser.Current, line);
-                line = header.Line - 1L + parser.Current.LineNumberToExcl;
-            }
-            catch (DecoderFallbackException wrong)
-            {
-                throw WrongEncoding(wrong);
+                line = _head.Number - 1L + parser.Current.LineNumberToExcl;
             }
             catch (Exception wrong) when (wrong is FormatException or NotSupportedException)
             {
@@ -106,67 +87,116 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
                 throw new InvalidDataException($"The row on line {line} can't be read: {why}", wrong);
             }
 
-            if (record.Error is not null || !record.Cells.All(string.IsNullOrEmpty))
+            var label = Array.Find(record.Cells, static cell => !string.IsNullOrEmpty(cell));
+            if (label is null && record.Error is null)
             {
-                yield return record;
+                continue;
             }
+
+            if (total is { } held)
+            {
+                total = null;
+                yield return held;
+            }
+
+            if (looksForTotal && Total().IsMatch(label ?? "") && record.Cells.Any(IsNumeric))
+            {
+                (total, looksForTotal) = (record, false);
+                continue;
+            }
+
+            yield return record;
+        }
+
+        if (total is { } last)
+        {
+            yield return last with
+            {
+                Error = $"it looks like a row of totals: {RowOrNot}",
+            };
         }
     }
 
-    private static InvalidDataException WrongEncoding(DecoderFallbackException wrong) =>
-        new(
-            "--encoding does not match the file: can't decode the bytes "
-                + $"{Convert.ToHexString(wrong.BytesUnknown ?? [])}",
-            wrong
-        );
+    private static bool IsNumeric(string? cell) => cell is not null && CsvNumbers.LooksNumeric(cell.Trim());
 
     private CsvRecord RecordOf(SepReader.Row row, long line)
     {
-        if (line == header.Line || !row.Span.ContainsAnyExcept(header.Separator, ' ', '\t'))
+        if (line == _head.Number || !row.Span.ContainsAnyExcept(_head.Separator, ' ', '\t'))
         {
             return new CsvRecord(line, [], []);
         }
 
-        var headings = header.Headings;
-        var (cells, isQuoted) = (new string?[headings.Length], new bool[headings.Length]);
-        string? error = null;
+        CheckQuotes(row);
+        var (cells, isQuoted) = (new string?[_head.Cells.Length], new bool[_head.Cells.Length]);
+        var error = row.ColCount < _head.Width ? $"it has {row.ColCount} of the header's {cells.Length} cells" : null;
         for (var at = 0; at < row.ColCount; at++)
         {
-            var isUtf8 = CsvText.TryDecode(header.IsPadded ? row[at].Span.Trim(' ') : row[at].Span, out var raw);
+            var raw = CsvText.Decode(_head.IsPadded ? row[at].Span.Trim(' ') : row[at].Span);
             var text = TextOf(raw);
-            var role = RoleOf(at, text);
 
             // In a row with too many cells, an unpaired quote was probably meant to enclose a separator.
-            var hasStrayQuote = row.ColCount > cells.Length && row[at].Span.Count(CsvText.HiddenQuote) % 2 == 1;
-            if (Validate(at, text, role, isUtf8, hasStrayQuote) is { } invalid)
+            if (row.ColCount > cells.Length && row[at].Span.Count(CsvText.HiddenQuote) % 2 == 1)
             {
-                error ??= invalid;
+                error ??= StrayQuote;
             }
-            else if (role is Role.Value)
+            else if (at >= cells.Length)
             {
-                (cells[at], isQuoted[at]) = (IsNull(raw, line) ? null : Unguard(text, line), raw.StartsWith('"'));
+                error ??= string.IsNullOrWhiteSpace(text)
+                    ? null
+                    : $"its cell {at + 1}, {Show(text)}, has no heading in line {_head.Number}: put a cell that has "
+                        + "the separator in quotes, or name another line with --header-line";
             }
-            else if (role is Role.RowNumber)
+            else if (!header.Skipped.Contains(at) || header.Keys.Contains(at))
             {
-                warnings.Add(
-                    line,
-                    text,
-                    "The first column has no heading, and is left out: --key '#1' makes it the key."
-                );
+                (cells[at], isQuoted[at]) = (IsNull(raw) ? null : CsvCell.Unguard(text, _guard), raw.StartsWith('"'));
             }
         }
 
-        if (row.ColCount < cells.Length && headings.Skip(row.ColCount).Any(static heading => heading.Length > 0))
+        if (options.HeaderLine is null && RepeatsHeader(cells))
         {
-            error ??= $"it has {row.ColCount} of the header's {cells.Length} cells";
-        }
-
-        if (cells[^1] == headings[^1] && header.Named.All(each => cells[each.Index] == each.Item))
-        {
-            warnings.Add(line, string.Join(", ", headings), "This line repeats the header, and is read as a row.");
+            error ??= $"it repeats the header: {RowOrNot}";
         }
 
         return new CsvRecord(line, cells, isQuoted, error);
+    }
+
+    private bool RepeatsHeader(string?[] cells)
+    {
+        for (var at = 0; at < cells.Length; at++)
+        {
+            if ((cells[at] ?? "") != _head.Cells[at] && !header.Skipped.Contains(at))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>Rejects a quoted cell whose lines are complete rows, as in a file that does not quote its cells.</summary>
+    private void CheckQuotes(SepReader.Row row)
+    {
+        // Prose has commas and semicolons, so a few of its lines may have the right number by chance.
+        var lines = row.LineNumberToExcl - row.LineNumberFrom;
+        var isSuspect = _head.Separator is '\t' or '|' ? lines > 1 : lines > 3 && _head.Cells.Length > 2;
+        if (!isSuspect || options.Escapes is not null)
+        {
+            return;
+        }
+
+        var text = row.Span;
+        foreach (var range in text.SplitAny("\r\n".AsSpan()))
+        {
+            if (!text[range].IsEmpty && text[range].Count(_head.Separator) != _head.Cells.Length - 1)
+            {
+                return;
+            }
+        }
+
+        throw new FormatException(
+            $"a quote joins {lines} lines that each look like a row: --escapes backslash reads quotes as text, and "
+                + "--escapes none reads these lines as one row"
+        );
     }
 
     private string TextOf(string raw) =>
@@ -175,86 +205,27 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
                 ?? throw new FormatException(
                     $"{Show(raw)} has a backslash escape that is not valid in PostgreSQL's text format"
                 )
-            : CsvCell.Unquote(raw, header.Separator) ?? throw new FormatException(StrayQuote);
+            : CsvCell.Unquote(raw, _head.Separator)
+                ?? throw new FormatException($"{StrayQuote}. --escapes backslash reads a file that quotes no cells");
 
-    // pandas and R number their rows in a first column without a heading.
-    private Role RoleOf(int at, string text) =>
-        header.Keys.Contains(at) ? Role.Value
-        : header.Skipped.Contains(at) ? Role.Skipped
-        : at >= header.Headings.Length ? Role.Surplus
-        : header.Headings[at].Length > 0 ? Role.Value
-        : at == 0 && text.Length > 0 && text.All(char.IsAsciiDigit) ? Role.RowNumber
-        : Role.Unnamed;
-
-    /// <summary>Returns why a cell makes its row unreadable, or null.</summary>
-    private static string? Validate(int at, string text, Role role, bool isUtf8, bool hasStrayQuote) =>
-        role switch
-        {
-            Role.Skipped => null,
-            _ when !isUtf8 => $"it {NotUtf8}",
-            _ when hasStrayQuote => StrayQuote,
-            Role.Value or Role.RowNumber => null,
-            _ when string.IsNullOrWhiteSpace(text) => null,
-            Role.Unnamed => $"its cell {at + 1}, {Show(text)}, has no heading: --skip-column '#{at + 1}' leaves it out",
-            _ => $"its cell {at + 1}, {Show(text)}, has no heading",
-        };
-
-    private bool IsNull(string raw, long line)
+    private bool IsNull(string raw)
     {
         if (options.Nulls.Contains(raw) || raw == (options.Escapes is CsvEscapes.Backslash ? @"\N" : ""))
         {
             return true;
         }
 
-        if (
-            options.Escapes is null
-            && header.Separator == '\t'
-            && raw.Contains('\\')
-            && !raw.StartsWith('"')
-            && CsvCell.Unescape(raw) is not null
-        )
-        {
-            // C:\new may be a path, but a cell with only \N is hardly text.
-            if (raw is @"\N")
-            {
-                throw new FormatException($@"it has \N: {EscapesHint}");
-            }
-
-            warnings.Add(line, raw, $"Backslashes are read as text: {EscapesHint}.");
-        }
-        else if (raw is @"\N" or "NULL" && options is { Escapes: null, Nulls: [] })
-        {
-            warnings.Add(line, raw, $"Such cells are read as text: --null '{raw}' makes them null.");
-        }
-
-        return false;
+        // C:\new may be a path, but a cell with only \N is hardly text.
+        return raw is @"\N" && options.Escapes is null && _head.Separator == '\t'
+            ? throw new FormatException(
+                @"it has \N: --escapes backslash reads PostgreSQL's text format, and --escapes none keeps backslashes"
+            )
+            : false;
     }
 
-    private string Unguard(string text, long line)
-    {
-        if (options.Guard is not null || !text.StartsWith('\''))
-        {
-            return CsvCell.Unguard(text, options.Guard ?? CsvGuard.None);
-        }
-
-        var cell = !_mayBeOwnExport && QuotedSign().IsMatch(text) ? text : CsvCell.Unguard(text, CsvGuard.Formulas);
-        if (cell != text)
-        {
-            warnings.Add(
-                line,
-                text,
-                "Such cells lose their first apostrophe, which an export puts before formulas: --guard none keeps it."
-            );
-        }
-        else if (CsvCell.Unguard(text, CsvGuard.All) != text)
-        {
-            warnings.Add(line, text, "Such cells keep their first apostrophe: --guard all removes it.");
-        }
-
-        return cell;
-    }
-
-    /// <summary>Matches text such as <c>'+' is a sign</c>, whose first apostrophe is one of a pair.</summary>
-    [GeneratedRegex(@"^'[=+\-@]+'(\s|\z)")]
-    private static partial Regex QuotedSign();
+    [GeneratedRegex(
+        @"^\s*(?=[^a-z])(?i:(grand |sub-?)?total[set]?|totaal|sum|summ[ae]|gesamt(summe|ergebnis)?|итого|合計|合计)[\s:]*\z",
+        RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture
+    )]
+    private static partial Regex Total();
 }

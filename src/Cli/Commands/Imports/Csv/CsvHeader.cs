@@ -2,49 +2,46 @@ using System.Globalization;
 using System.Text;
 using System.Text.RegularExpressions;
 using System.Text.Unicode;
-using nietras.SeparatedValues;
 
 namespace RaftCluster.Cli;
 
-/// <summary>
-/// A line of a CSV file, read as its header. Titles may stand above the header, and the separator is unknown. So
-/// <see cref="CsvHeaderSearch"/> tries each of the first lines with each separator.
-/// </summary>
-/// <param name="Line">Its number, from 1.</param>
-/// <param name="Offset">Its first byte.</param>
-/// <param name="Separator">The sign between its cells.</param>
-/// <param name="Headings">Its cells as names of columns. Spreadsheets also save columns without one.</param>
-internal sealed partial record CsvHeader(int Line, int Offset, char Separator, string[] Headings)
+/// <summary>The header of a CSV file: the names of its columns, and the places of the keys among them.</summary>
+internal sealed partial class CsvHeader
 {
     private const int MaxNameBytes = 128;
 
-    internal int[] Keys { get; private init; } = [];
+    /// <exception cref="InvalidDataException">The line can't be read, or lacks a column that an option names.</exception>
+    internal CsvHeader(CsvLine line, string? key, CsvOptions options)
+    {
+        Line = line;
+        Names = NamesOf(line.Cells, []);
+        Keys = key is null ? [] : PlacesOf(key);
+        Skipped = [.. options.Skipped.SelectMany(PlacesOf)];
+        Names = NamesOf(line.Cells, Skipped);
+        var error =
+            !line.IsReadable ? "has a quote in the wrong place. If it is a title, specify --header-line"
+            : Keys.Contains(-1)
+                ? $"has no column {CsvFile.Show(key!)}: specify the key columns with --key, or use --generate-keys. "
+                    + $"It has {CsvFile.Show(line.Text)}; if that is a title, specify --header-line"
+            : Skipped.Contains(-1) ? $"lacks a column listed in --skip-column {string.Join(", ", options.Skipped)}"
+            : null;
+        if (error is not null)
+        {
+            throw Error(error);
+        }
+    }
 
-    internal int[] Skipped { get; private init; } = [];
+    internal CsvLine Line { get; }
 
-    /// <summary>Whether it has a space after a separator, so that spaces around cells are layout.</summary>
-    internal bool IsPadded { get; private init; }
+    /// <summary>A name for each cell. A repeated heading is numbered, and a missing one is named by its place.</summary>
+    internal string[] Names { get; }
 
-    /// <summary>The headings that may be columns of the table, with their places.</summary>
-    internal IEnumerable<(int Index, string Item)> Named =>
-        Headings.Index().Where(each => each.Item.Length > 0 && !Skipped.Contains(each.Index));
+    internal int[] Keys { get; }
 
-    internal int NextLine { get; private init; }
+    internal int[] Skipped { get; }
 
-    internal bool IsUtf8 { get; private init; } = true;
-
-    internal int Filled => Headings.Count(static heading => heading.Length > 0);
-
-    internal int Width => Array.FindLastIndex(Headings, static heading => heading.Length > 0) + 1;
-
-    internal IEnumerable<int> NumericPlaces =>
-        Enumerable.Range(0, Headings.Length).Where(at => CsvNumbers.LooksNumeric(Headings[at]));
-
-    internal string Text => string.Join(", ", Headings);
-
-    /// <summary>The first heading, if it is the one that an export of the other columns gives its keys.</summary>
-    internal string? KeyOfExport =>
-        Headings is [var first, _, ..] && first == CsvCell.KeyHeading(Headings[1..]) ? first : null;
+    /// <summary>The names that may be columns of the table, with their places.</summary>
+    internal IEnumerable<(int Index, string Item)> Named => Names.Index().Where(each => !Skipped.Contains(each.Index));
 
     /// <summary>Finds a name, in another case if it is not there exactly; -1 if it is missing.</summary>
     internal static int IndexOf(string[] names, string name) =>
@@ -52,90 +49,48 @@ internal sealed partial record CsvHeader(int Line, int Offset, char Separator, s
             ? exact
             : Array.FindIndex(names, each => each.Trim().Equals(name.Trim(), StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Finds a column that the user names, by its heading or as <c>#1</c>; -1 if it is missing.</summary>
+    /// <summary>Makes a heading a valid name of a column, which is short and has no colon or control character.</summary>
+    internal static string NameOf(string heading, int maxBytes = MaxNameBytes)
+    {
+        var name = (heading.Any(char.IsControl) ? Controls().Replace(heading, " ").Trim() : heading).Replace(':', '_');
+        Span<byte> bytes = stackalloc byte[MaxNameBytes];
+        _ = Utf8.FromUtf16(name, bytes[..maxBytes], out _, out var length);
+        return Encoding.UTF8.GetString(bytes[..length]);
+    }
+
+    /// <summary>Finds a column that the user names, by its name or as <c>#1</c>; -1 if it is missing.</summary>
     internal int PlaceOf(string name) =>
-        IndexOf(Headings, NameOf(name)) is >= 0 and var place ? place
+        IndexOf(Names, NameOf(name)) is >= 0 and var place ? place
         : name is ['#', .. var digits]
         && int.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-        && number <= Headings.Length
+        && number <= Names.Length
             ? number - 1
         : -1;
 
-    internal InvalidDataException Error(string predicate) => new($"the header on line {Line} {predicate}");
-
-    internal CsvHeader Checked(CsvOptions options)
-    {
-        var twice = Named.GroupBy(static each => each.Item).SelectMany(static same => same.Skip(1)).FirstOrDefault();
-        return !IsUtf8 ? throw Error(CsvFile.NotUtf8)
-            : Skipped.Contains(-1)
-                ? throw Error($"lacks a column listed in --skip-column {string.Join(", ", options.Skipped)}")
-            : twice.Item is { } name
-                ? throw Error(
-                    $"has {CsvFile.Show(name)} twice: --skip-column '#{twice.Index + 1}' leaves the second out"
-                )
-            : this;
-    }
+    internal InvalidDataException Error(string predicate) => new($"the header on line {Line.Number} {predicate}");
 
     private int[] PlacesOf(string names) =>
         PlaceOf(names) is >= 0 and var whole ? [whole] : [.. names.Split(',').Select(PlaceOf)];
 
-    /// <summary>Gives a line its headings; it gets none if its quotes don't fit its separator.</summary>
-    internal static CsvHeader Read(byte[] start, CsvHeader line, string? key, CsvOptions options)
+    private static string[] NamesOf(string[] headings, int[] skipped)
     {
-        using var text = new CsvText(
-            new MemoryStream(start, line.Offset, start.Length - line.Offset),
-            line.Separator,
-            options.Escapes
-        );
-        using var parser = text.Parser.From(text);
-        if (!parser.MoveNext())
+        string[] names = [.. headings];
+        var (taken, counts) = (headings.ToHashSet(), new Dictionary<string, int>());
+        foreach (var (at, heading) in headings.Index().Where(each => !skipped.Contains(each.Index)))
         {
-            return line;
-        }
-
-        var row = parser.Current;
-        var (headings, isUtf8, isPadded) = (new string[row.ColCount], true, false);
-        for (var at = 0; at < headings.Length; at++)
-        {
-            isUtf8 &= CsvText.TryDecode(row[at].Span, out var raw);
-            isPadded |= at > 0 && raw.StartsWith(' ');
-
-            // A heading is trimmed, unless its spaces are in quotes.
-            raw = raw.Trim();
-            if (
-                (options.Escapes is CsvEscapes.Backslash ? CsvCell.Unescape(raw) : CsvCell.Unquote(raw, line.Separator))
-                is not { } heading
-            )
+            var count = counts[heading] = counts.GetValueOrDefault(heading) + 1;
+            if (heading.Length == 0 || count > 1)
             {
-                return line;
+                var (stem, number) =
+                    heading.Length == 0 ? ("column", at + 1) : (NameOf(heading, MaxNameBytes - 8), count);
+                while (!taken.Add(names[at] = $"{stem}_{number}"))
+                {
+                    number++;
+                }
             }
-
-            headings[at] = NameOf(CsvCell.Unguard(heading, options.Guard ?? CsvGuard.Formulas));
         }
 
-        line = line with
-        {
-            Headings = headings,
-            IsUtf8 = isUtf8,
-            IsPadded = isPadded,
-            NextLine = line.Line - 1 + row.LineNumberToExcl,
-        };
-        return line with
-        {
-            Keys = key is null ? [] : line.PlacesOf(key),
-            Skipped = [.. options.Skipped.SelectMany(line.PlacesOf)],
-        };
-    }
-
-    /// <summary>
-    /// Makes a heading a valid name of a column, which is short and has no colon or control character.
-    /// </summary>
-    internal static string NameOf(string heading)
-    {
-        var name = (heading.Any(char.IsControl) ? Controls().Replace(heading, " ").Trim() : heading).Replace(':', '_');
-        Span<byte> bytes = stackalloc byte[MaxNameBytes];
-        _ = Utf8.FromUtf16(name, bytes, out _, out var length);
-        return Encoding.UTF8.GetString(bytes[..length]);
+        return names;
     }
 
     [GeneratedRegex(@"[\p{Cc} ]+")]

@@ -3,217 +3,199 @@ using System.Text.RegularExpressions;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Finds the header in the start of a CSV file. It reads each of the first lines with each separator, takes the first
-/// that has the key's heading, and lets <see cref="CsvHeaderRival"/> decide whether a later one may be meant.
+/// Finds the separator and the header in the start of a CSV file. Only lines that are narrower than the header are
+/// skipped as its title, so no row is lost. Any other doubt is left to <c>--header-line</c>.
 /// </summary>
 internal sealed partial class CsvHeaderSearch
 {
-    private const int MaxLines = 100;
-    private const int MaxTitleLines = 10;
+    private const int MaxLines = 120;
+    private const int MaxTitleLines = 20;
 
+    // The key's heading; null if the keys are generated, or their column is given by its number.
     private readonly string? _key;
-    private readonly List<CsvHeader> _lines;
-    private readonly HashSet<int> _blank;
 
-    /// <summary>The lines that may be the header, the likeliest first.</summary>
-    private readonly List<CsvHeader> _candidates;
+    // The records that are not empty, and the usual number of cells of those that have several.
+    private readonly List<CsvLine> _lines = [];
+    private readonly int _cells;
 
-    /// <summary>False if the keys are generated, or their column is given by its number.</summary>
-    private readonly bool _hasKeyName;
+    // The most filled cells that such a record has.
+    private readonly int _full;
 
-    private CsvHeaderSearch(byte[] start, string? key, CsvOptions options)
+    private CsvHeaderSearch(byte[] start, int[] offsets, char separator, string? key, CsvOptions options)
     {
-        _key = key;
-        _lines = ReadLines(start, key, options);
-        _blank = [.. from each in _lines where each is { Headings.Length: > 0, Filled: 0 } select each.Line];
-        var found = _lines.FindAll(each => HasKeys(each) && !_blank.Contains(each.Line));
-        _hasKeyName =
-            key is not null
-            && (!key.StartsWith('#') || found.Exists(each => CsvHeader.IndexOf(each.Headings, key) >= 0));
+        _key = key is null || Place().IsMatch(key) ? null : key;
+        var (number, followsBlank) = (options.HeaderLine ?? 1, false);
+        for (var read = 0; read < MaxLines && number <= offsets.Length; read++)
+        {
+            var line = CsvLine.Read(start, number, offsets[number - 1], separator, options);
+            if (!line.IsReadable && _lines.Exists(static each => each is { IsReadable: true, Filled: > 1 }))
+            {
+                // The start of the file may end within a quoted cell, whose lines are no records.
+                break;
+            }
 
-        // A title may consist of the key's heading alone, so prefer a line with several headings.
-        _candidates = _hasKeyName
-            ? [.. found.OrderBy(static each => each.Filled < 2)]
-            : [.. found.GroupBy(static each => each.Line).Select(WidestReading)];
+            if (line.Filled > 0)
+            {
+                _lines.Add(line with { FollowsBlank = followsBlank });
+            }
+
+            (number, followsBlank) = (line.NextNumber, line.Filled == 0);
+        }
+
+        _cells = (Separates ? _lines.FindAll(IsSplit) : [])
+            .CountBy(static each => each.Cells.Length)
+            .OrderBy(static each => (each.Value, each.Key))
+            .LastOrDefault()
+            .Key;
+        _full = Usual.Select(static each => each.Filled).DefaultIfEmpty(1).Max();
     }
+
+    private IEnumerable<CsvLine> Usual => _lines.Where(each => each.IsReadable && each.Cells.Length == _cells);
+
+    private bool SplitsKey => _lines.Exists(each => IsSplit(each) && HasKey(each));
+
+    /// <summary>Whether the separator is more than a sign in a few cells of a single column.</summary>
+    private bool Separates =>
+        _lines.FindIndex(IsSplit) is >= 0 and var first
+        && (first == 0 || SplitsKey || 2 * _lines.Count(IsSplit) > Math.Max(2, _lines.Count - first));
 
     /// <summary>Finds the header. The table's columns are null if it is yet to be made.</summary>
     /// <exception cref="InvalidDataException">No line is the header, or several may be.</exception>
-    internal static CsvHeader Find(byte[] start, string[]? columns, CsvOptions options, CsvWarnings warnings)
+    internal static CsvHeader Find(byte[] start, string[]? columns, CsvOptions options)
     {
         var key = options.Generated is null ? options.Key ?? CsvCell.KeyHeading(columns ?? []) : null;
-        var search = new CsvHeaderSearch(start, key, options);
-        if (
-            columns is null
-            && !options.MakesKeys
-            && search._candidates is [{ KeyOfExport: not (null or "key") and var exported }, ..]
-        )
-        {
-            // The exported table has a column named "key", so its keys have another heading.
-            search = new CsvHeaderSearch(start, exported, options);
-        }
+        int[] offsets = [.. LineStarts(start)];
+        List<CsvHeaderSearch> searches =
+        [
+            .. from separator in options.Separator?.ToString() ?? ",;\t|"
+            where separator == (options.Separator ?? ',') || start.Contains((byte)separator)
+            select new CsvHeaderSearch(start, offsets, separator, key, options),
+        ];
 
-        var header = search.Choose(columns) ?? throw search.NoHeader(options);
-        if (search.RowsAbove(header) is [var omitted, ..])
+        // A comma loses a tie, because it is the likeliest separator to be part of a cell.
+        var search =
+            searches
+                .Where(static each => each.Separates)
+                .MaxBy(each => (each.SplitsKey, each.Usual.Count(), each._cells, each != searches[0]))
+            ?? searches[0];
+        if (search._lines is not [var first, ..] || first.Number != (options.HeaderLine ?? first.Number))
         {
-            warnings.Add(
-                omitted.Line,
-                omitted.Text,
-                $"All lines above line {header.Line} are skipped: if that line is not the header, specify "
-                    + "--header-line."
+            throw new InvalidDataException(
+                $"the file has no header{(options.HeaderLine is { } stated ? $" on line {stated}" : "")}"
             );
         }
 
-        if (columns is null)
-        {
-            search.CheckGuess(header, options, warnings);
-        }
+        var (line, doubt) = options.HeaderLine is null ? search.Choose(columns, options) : (first, null);
 
-        return header.Checked(options);
-    }
-
-    /// <summary>Takes the first candidate, unless only a later one fits the table's columns.</summary>
-    private CsvHeader? Choose(string[]? columns)
-    {
-        var first = _candidates.FirstOrDefault();
-        if (first is null || columns is null)
-        {
-            return first;
-        }
-
-        bool IsColumn((int Index, string Item) heading) => CsvHeader.IndexOf(columns, heading.Item) >= 0;
-        return _candidates.Find(line =>
-                line.Filled >= Math.Min(2, first.Filled)
-                && line.Named.All(each => line.Keys.Contains(each.Index) || IsColumn(each))
-                && (line == first || (line.Named.Any(IsColumn) && RowsAbove(line).Count < 2))
-            ) ?? first;
-    }
-
-    /// <summary>Rejects an ambiguous header that no table's columns confirm, and warns of lesser doubts.</summary>
-    private void CheckGuess(CsvHeader header, CsvOptions options, CsvWarnings warnings)
-    {
-        var rivals = _candidates.Where(each =>
-            each.Line >= header.NextLine
-            && each.Line <= header.Line + MaxTitleLines
-            && each.Filled > 1
-            && each.Text != header.Text
+        // If the exported table has a column named "key", its keys have another heading.
+        var header = new CsvHeader(
+            line,
+            columns is null && !options.MakesKeys ? line.KeyOfExport ?? key : key,
+            options
         );
-        foreach (var rival in rivals)
+        return doubt is null ? header : throw new InvalidDataException(doubt);
+    }
+
+    /// <summary>Returns the likeliest header, and what speaks against it.</summary>
+    private (CsvLine Line, string? Doubt) Choose(string[]? columns, CsvOptions options)
+    {
+        var titles = _lines.Zip(_lines.Skip(1)).TakeWhile(pair => IsTitle(pair.First, pair.Second)).Count();
+        var lines = _lines[titles..];
+        var first = lines[0];
+        var isConfirmed = columns is null
+            ? !options.MakesKeys && first.KeyOfExport is not null
+            : first.Filled >= Math.Min(2, _full)
+                && (_key is null || HasKey(first))
+                && first.Cells.All(cell => CsvHeader.IndexOf([.. columns, _key ?? "", ""], cell) >= 0);
+        if (isConfirmed)
         {
-            if (Compare(header, rival).MayBeHeader)
+            return (first, null);
+        }
+
+        for (var at = 1; at < Math.Min(lines.Count, MaxTitleLines); at++)
+        {
+            var (above, line, below) = (lines[..at], lines[at], lines[(at + 1)..]);
+            if (HasAmount(line) || line.Text == first.Text)
             {
-                throw new InvalidDataException(
-                    $"the header may be line {header.Line}, {CsvFile.Show(header.Text)}, or line {rival.Line}, "
-                        + $"{CsvFile.Show(rival.Text)}: choose one with --header-line"
-                );
+                continue;
             }
 
-            if (_hasKeyName)
+            var isWider =
+                first.Filled < _full
+                && line.Filled <= _full
+                && above.TrueForAll(each => each.Width < line.Width || Math.Max(3, 2 * each.Filled) <= line.Filled);
+            var beginsTable =
+                line.FollowsBlank && (HasKey(line) || (_key is null && below is [var next, ..] && HasAmount(next)));
+            if (isWider && (line.FollowsBlank || HasKey(line) || HeadsNumbers(line, below)))
             {
-                warnings.Add(
-                    rival.Line,
-                    rival.Text,
-                    "This line is read as a row: if it is the header, specify --header-line."
-                );
+                return (line, null);
+            }
+
+            if (beginsTable || (!above.Exists(HasAmount) && HeadsNumbers(line, below)))
+            {
+                return (first, Either(first, line));
             }
         }
 
-        if (!_hasKeyName && options.HeaderLine is null && header.NumericPlaces.Any())
+        if (first.Filled == 1 && first.Width < _full && lines is [_, var second, ..])
         {
-            warnings.Add(
-                header.Line,
-                header.Text,
-                "This line is read as the header: if it is a row, put a header above it."
+            return (first, Either(first, second));
+        }
+
+        return (titles > 0 || !HasKey(first)) && LooksLikeRow(first, lines.ElementAtOrDefault(1))
+            ? (
+                first,
+                $"line {first.Number}, {CsvFile.Show(first.Text)}, looks like a row: put a header above it, or "
+                    + $"specify --header-line {first.Number} if it is the header"
+            )
+            : (first, null);
+    }
+
+    // In a table of two columns, a line with one cell may also be a header that lacks a heading.
+    private bool IsTitle(CsvLine line, CsvLine next) =>
+        line.Cells[0] is "sep="
+        || (line.Cells[0].StartsWith("# ", StringComparison.Ordinal) && _cells > 0 && line.Cells.Length != _cells)
+        || (line.Filled == 1 && _full > 2)
+        || (line.Width < _full && next.FollowsBlank);
+
+    private bool HasKey(CsvLine line)
+    {
+        bool Has(string name) => CsvHeader.IndexOf(line.Cells, CsvHeader.NameOf(name)) >= 0;
+        return _key is not null && (Has(_key) || _key.Split(',').All(Has));
+    }
+
+    private static bool IsSplit(CsvLine line) => line is { IsReadable: true, Cells.Length: > 1 };
+
+    // Years are common headings.
+    private static bool HasAmount(CsvLine line) =>
+        line.Cells.Any(static cell => CsvNumbers.LooksNumeric(cell) && !Year().IsMatch(cell));
+
+    private static bool LooksLikeRow(CsvLine line, CsvLine? next)
+    {
+        static bool IsDate(string cell) => Date().IsMatch(cell) || Year().IsMatch(cell);
+        return HasAmount(line)
+            || (
+                next is not null && line.Cells.Index().Any(each => IsDate(each.Item) && IsDate(next.CellAt(each.Index)))
             );
-        }
     }
 
-    private CsvHeaderRival Compare(CsvHeader header, CsvHeader rival)
+    /// <summary>Whether a line has a word above a column of numbers, as headings and units do.</summary>
+    private static bool HeadsNumbers(CsvLine line, List<CsvLine> below)
     {
-        var belowNumbers = _lines
-            .Where(each => each.Line > header.Line && each.Line < rival.Line && each.Separator == rival.Separator)
-            .SelectMany(static each => each.NumericPlaces)
-            .Intersect(rival.NumericPlaces)
-            .ToList();
-        return new(Describe(header), Describe(rival))
-        {
-            HasKeyName = _hasKeyName,
-            IsWider = rival.Width > header.Width && (rival.Separator == header.Separator || header.Width == 1),
-            FollowsBlank = _blank.Contains(rival.Line - 1),
-            HasNumber = rival.NumericPlaces.Any(),
-            HasNumberBelowNumber = belowNumbers.Count > 0,
-            HasAmountBelowNumber = belowNumbers.Exists(at => !Year().IsMatch(rival.Headings[at])),
-        };
+        static bool IsWord(string cell) => !ColumnProposal.IsMarker(cell) && !CsvNumbers.LooksNumeric(cell);
+        var hasOnlyDashes = line.Cells.All(static cell => cell is "" or "-") && line.Filled < line.Cells.Length;
+        return line
+            .Cells.Index()
+            .Any(each =>
+                (hasOnlyDashes || IsWord(each.Item))
+                && !below.Exists(row => IsWord(row.CellAt(each.Index)))
+                && 2 * below.Count(row => CsvNumbers.LooksNumeric(row.CellAt(each.Index))) > below.Count
+            );
     }
 
-    private CsvHeaderRival.Line Describe(CsvHeader line) =>
-        new(
-            KeyPlace: line.Keys.FirstOrDefault(-1),
-            SpellsKey: line.Keys.All(at => _key!.Contains(line.Headings[at], StringComparison.Ordinal)),
-            PrecedesBlank: _blank.Contains(line.NextLine),
-            PrecedesText: _lines.Exists(each => each.Line == line.NextLine && each.Filled > 0)
-        );
-
-    /// <summary>A title has fewer cells than the header, so lines above it with as many may be rows.</summary>
-    private List<CsvHeader> RowsAbove(CsvHeader line) =>
-        _lines.FindAll(each =>
-            each.Line < line.Line
-            && each.Separator == line.Separator
-            && each.Filled >= Math.Max(_hasKeyName ? 2 : 1, line.Filled)
-        );
-
-    private InvalidDataException NoHeader(CsvOptions options) =>
-        new(
-            _key is null || _lines.MaxBy(static each => each.Filled) is not { Filled: > 0 } widest
-                ? $"the file has no header{(options.HeaderLine is { } stated ? $" on line {stated}" : "")}"
-                : $"no header has the column '{_key}': specify the key columns with --key, or use "
-                    + $"--generate-keys. Line {widest.Line} has {CsvFile.Show(widest.Text)}"
-                    + (widest.IsUtf8 ? "" : $", and {CsvFile.NotUtf8}")
-        );
-
-    private static bool HasKeys(CsvHeader line) => line.Filled > 0 && !line.Keys.Contains(-1);
-
-    /// <summary>A comma loses a tie, because it is the likeliest separator to be part of a heading.</summary>
-    private static CsvHeader WidestReading(IEnumerable<CsvHeader> readings) =>
-        readings.MaxBy(static each => (each.Headings.Length, each.Width > 1 != (each.Separator == ',')))!;
-
-    /// <summary>Reads each line that begins a record with each separator.</summary>
-    private static List<CsvHeader> ReadLines(byte[] start, string? key, CsvOptions options)
-    {
-        var lines = (
-            from line in LineStarts(start)
-                .Index()
-                .Skip(options.HeaderLine - 1 ?? 0)
-                .Take(options.HeaderLine is null ? MaxLines : 1)
-            from separator in options.Separator?.ToString() ?? ",;\t|"
-            select CsvHeader.Read(start, new(line.Index + 1, line.Item, separator, []), key, options)
-        ).ToList();
-        var quoted = LinesInQuotes(lines, minCells: 1).ToHashSet();
-        if (!lines.Exists(each => HasKeys(each) && !quoted.Contains(each.Line)))
-        {
-            // A title's unclosed quote may reach past the header.
-            quoted = [.. LinesInQuotes(lines, minCells: 2)];
-        }
-
-        return lines.FindAll(each => !quoted.Contains(each.Line));
-    }
-
-    /// <summary>The lines that continue a quoted cell, with any separator that the quotes fit.</summary>
-    private static IEnumerable<int> LinesInQuotes(List<CsvHeader> lines, int minCells)
-    {
-        var nextRecord = 0;
-        foreach (var readings in lines.GroupBy(static each => each.Line))
-        {
-            if (readings.Key < nextRecord)
-            {
-                yield return readings.Key;
-            }
-            else
-            {
-                nextRecord = readings.Max(each => each.Headings.Length >= minCells ? each.NextLine : 0);
-            }
-        }
-    }
+    private static string Either(CsvLine upper, CsvLine lower) =>
+        $"the header may be line {upper.Number}, {CsvFile.Show(upper.Text)}, or line {lower.Number}, "
+        + $"{CsvFile.Show(lower.Text)}: choose one with --header-line, which makes every line below it a row";
 
     private static IEnumerable<int> LineStarts(byte[] text)
     {
@@ -225,6 +207,12 @@ internal sealed partial class CsvHeaderSearch
         }
     }
 
-    [GeneratedRegex(@"^(19|20)[0-9]{2}\z")]
+    [GeneratedRegex(@"^(1[6-9]|20|21)[0-9]{2}\z")]
     private static partial Regex Year();
+
+    [GeneratedRegex(@"^[0-9]{1,4}[-/.][0-9]{1,2}[-/.][0-9]{1,4}")]
+    private static partial Regex Date();
+
+    [GeneratedRegex(@"(^|,)#[0-9]+(,|\z)")]
+    private static partial Regex Place();
 }

@@ -10,89 +10,122 @@ internal enum DecimalMark
 }
 
 /// <summary>
-/// Reads numbers without losing a digit. It rejects an ambiguous one such as <c>1,234</c>, unless the user has named
-/// the decimal mark. A file with semicolons may have either mark, because locales with a decimal comma write such
+/// Reads the numbers of one column without losing a digit. It rejects an ambiguous one such as <c>1,234</c>, unless the
+/// decimal mark is known. A file with semicolons may have either mark, because locales with a decimal comma write such
 /// files.
 /// </summary>
-internal sealed partial class CsvNumbers(char separator, DecimalMark? mark)
+/// <param name="separator">The sign between the file's cells.</param>
+/// <param name="mark">The column's decimal mark, if it is known.</param>
+/// <param name="takesPercent">Whether 5% is 5. A column that was made for other rows may hold it as 0.05.</param>
+internal sealed partial class CsvNumbers(char separator, DecimalMark? mark, bool takesPercent)
 {
-    /// <summary>Whether a person would take the text for a number, as with <c>$1,200</c> or <c>5%</c>.</summary>
+    // The currency or percent sign of the column's numbers; empty for none, and null before the first.
+    private string? _unit;
+
+    /// <summary>Whether a person would take the text for a number, as with <c>$1,200</c> or <c>(5)</c>.</summary>
     internal static bool LooksNumeric(string text) => Numeric().IsMatch(text);
 
-    /// <summary>Converts a cell to a JSON number; null if it is none, or is ambiguous.</summary>
-    internal string? Read(string text)
+    internal static bool IsJson(string text) => JsonNumber().IsMatch(text);
+
+    /// <summary>The only decimal mark with which the text is a number; null if both fit, or neither.</summary>
+    internal static DecimalMark? MarkOf(string text)
     {
-        if (
-            mark is not null
-            && Grouped().Match(text) is { Success: true, Groups: var groups }
-            && groups[1].Value != (mark is DecimalMark.Comma ? "," : ".")
-        )
+        var parts = Parts().Match(text).Groups;
+        var digits = parts["digits"].Value;
+        return (WithPoint().IsMatch(digits), WithPoint().IsMatch(Swapped(digits))) switch
         {
-            text = text.Replace(groups[1].Value, "", StringComparison.Ordinal);
-        }
-
-        var mayHaveEither = mark is null && separator == ';';
-        if (mark is DecimalMark.Comma ? text.Contains('.') : mayHaveEither && Thousands().IsMatch(text))
-        {
-            return null;
-        }
-
-        text = mark is DecimalMark.Comma || mayHaveEither ? text.Replace(',', '.') : text;
-        return JsonNumber().IsMatch(text) ? text
-            : LooseNumber().Match(text) is { Success: true, Groups: var parts }
-                ? $"{parts[1]}{(parts[2].Length > 0 ? parts[2].Value : "0")}{parts[3]}"
-            : null;
+            (true, false) => DecimalMark.Point,
+            (false, true) => DecimalMark.Comma,
+            (true, true) when digits.Contains(',') && parts["unit"].Value is "$" or "£" => DecimalMark.Point,
+            _ => null,
+        };
     }
 
-    /// <summary>
-    /// Whether <c>--create</c> takes a cell for a number. It must keep its digits, so <c>00600</c> is text, and so are
-    /// phone numbers and IP addresses. An ambiguous number counts, so that the check of the file asks for its mark.
-    /// </summary>
-    internal bool Suggests(string text) =>
-        Read(text) is { } number
-            ? text.AsSpan().Count('.') != 3
-                && number
-                    == (
-                        mark is DecimalMark.Point
-                            ? Without(",", text)
-                            : (mark is null ? text : Without(".", text)).Replace(',', '.')
-                    )
-            : mark is null && PointOrCommaNumber().IsMatch(text);
-
-    internal string WhyNone(string text) =>
-        mark switch
+    /// <summary>Converts a trimmed cell to a JSON number. Returns what is wrong with it, or null.</summary>
+    internal string? Convert(string text, out string number)
+    {
+        number = text;
+        var mayHaveComma = mark is DecimalMark.Comma || (mark is null && separator == ';');
+        if (IsJson(text) && !(mayHaveComma && text.Contains('.')))
         {
-            null when PointOrCommaNumber().IsMatch(text) || Grouped().IsMatch(text) =>
-                "has an ambiguous decimal separator: specify --decimal comma or --decimal point",
-            _ when !text.Any(char.IsDigit) => "is not a number: if it means an empty cell, specify it with --null",
-            DecimalMark.Comma => "is not a number such as 1234,5",
-            _ => "is not a number such as 1234.5",
-        };
+            return CheckUnit("", number);
+        }
 
-    private static string Without(string sign, string text) => text.Replace(sign, "", StringComparison.Ordinal);
+        if (Parts().Match(text) is not { Success: true, Groups: var parts })
+        {
+            return "is not a number such as 1234.5: --null names a word that means an empty cell";
+        }
 
-    /// <summary>Matches a number in groups of three digits. The group is the sign between them.</summary>
-    [GeneratedRegex(@"^[+-]?[1-9][0-9]{0,2}([.,' \u00A0\u202F\u2019])[0-9]{3}(?:\1[0-9]{3})*(?:(?!\1)[.,][0-9]+)?\z")]
-    private static partial Regex Grouped();
+        var digits = parts["digits"].Value;
+        var (isPoint, isComma) = mark is null
+            ? (IsEvident(digits), mayHaveComma && IsEvident(Swapped(digits)))
+            : (mark is DecimalMark.Point, mark is DecimalMark.Comma);
+        if (mark is null && (!(isPoint || isComma) || (mayHaveComma && Thousands().IsMatch(digits))))
+        {
+            return "may have a decimal mark or separate thousands: specify --decimal comma or --decimal point";
+        }
 
-    [GeneratedRegex(@"^[-+\u2212(]?\p{Sc}?\s?[.,]?[0-9]+([.,'\s][0-9]{3})*([.,][0-9]+)?\s?[\p{Sc}%)]?\z")]
+        if (WithPoint().Match(isPoint ? digits : Swapped(digits)) is not { Success: true, Groups: var read })
+        {
+            return $"is not a number such as {(isPoint ? "1234.5" : "1234,5")}";
+        }
+
+        var whole = string.Concat(read["whole"].Value.Where(char.IsAsciiDigit)).TrimStart('0');
+        number =
+            $"{(parts["minus"].Success ? "-" : "")}{(whole.Length > 0 ? whole : "0")}{read["fraction"]}{parts["power"]}";
+        return CheckUnit(parts["unit"].Value, number);
+    }
+
+    private string? CheckUnit(string unit, string number)
+    {
+        if (unit is "%" && !takesPercent)
+        {
+            return "may be meant with or without a division by 100: remove the percent sign";
+        }
+
+        return number is "0" || (_unit ??= unit) == unit ? null : "has another unit than the numbers above it";
+    }
+
+    // Without a fraction, 128,256 may be a list, and 912 345 678 a phone number.
+    private static bool IsEvident(string digits) =>
+        WithPoint().Match(digits) is { Success: true, Groups: var parts }
+        && (parts["fraction"].Success || parts["group"].Value is not ("," or " "));
+
+    private static string Swapped(string digits) => digits.Replace(',', '_').Replace('.', ',').Replace('_', '.');
+
+    /// <summary>Matches what looks like a number, except an IP address.</summary>
+    [GeneratedRegex(
+        @"^(?!([0-9]+\.){3}[0-9]+\z)(\p{Sc}\s?)?[-+\u2212(]?\p{Sc}?"
+            + @"(([0-9]+|[1-9][0-9]{0,2}([.,'\s\u2019][0-9]{3})+)(\.|[.,][0-9]+)?|[.,][0-9]+)"
+            + @"([eE][+-]?[0-9]{1,3})?(\s?[\p{Sc}%])?[)-]?\z",
+        RegexOptions.ExplicitCapture
+    )]
     private static partial Regex Numeric();
 
     /// <summary>Matches a valid JSON number whose exponent is at most 400.</summary>
-    [GeneratedRegex(@"^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?0*([0-3]?[0-9]{1,2}|400))?\z")]
+    [GeneratedRegex(
+        @"^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?0*([0-3]?[0-9]{1,2}|400))?\z",
+        RegexOptions.ExplicitCapture
+    )]
     private static partial Regex JsonNumber();
 
-    /// <summary>
-    /// Matches a number that JSON does not allow, such as <c>+5</c>, <c>007</c> or <c>.5</c>. The groups are the minus
-    /// sign, the whole part without leading zeros, and the fraction.
-    /// </summary>
-    [GeneratedRegex(@"^(?:\+|(-))?(?=\.?[0-9])(?>0*)([0-9]*)(\.[0-9]+)?\z")]
-    private static partial Regex LooseNumber();
+    [GeneratedRegex(
+        @"^((?<unit>\p{Sc})\s?)?((?<minus>[-\u2212])|\+)?(?<unit>\p{Sc})?"
+            + @"(?<digits>[.,]?[0-9]([.,' \u00A0\u202F\u2019]?[0-9])*\.?)"
+            + @"(?<power>[eE][+-]?0*([0-3]?[0-9]{1,2}|400))?(\s?(?<unit>[\p{Sc}%]))?\z",
+        RegexOptions.ExplicitCapture
+    )]
+    private static partial Regex Parts();
+
+    /// <summary>Matches digits whose decimal mark is a point, and whose thousands may be separated.</summary>
+    [GeneratedRegex(
+        @"^(?<whole>[0-9]*|[1-9][0-9]{0,2}(?<group>[,' \u00A0\u202F\u2019])[0-9]{3}(\k<group>[0-9]{3})*)"
+            + @"((?<fraction>\.[0-9]+)|\.)?\z",
+        RegexOptions.ExplicitCapture
+    )]
+    private static partial Regex WithPoint();
 
     /// <summary>Matches a number such as <c>1.234</c>, whose point or comma may separate thousands.</summary>
-    [GeneratedRegex(@"^[+-]?[1-9][0-9]{0,2}[.,][0-9]{3}\z")]
+    [GeneratedRegex(@"^[1-9][0-9]{0,2}[.,][0-9]{3}\z")]
     private static partial Regex Thousands();
-
-    [GeneratedRegex(@"^-?(0|[1-9][0-9]*)[.,][0-9]+\z")]
-    private static partial Regex PointOrCommaNumber();
 }

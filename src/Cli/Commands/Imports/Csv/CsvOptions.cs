@@ -17,14 +17,14 @@ internal enum CsvEscapes
 
 /// <summary>
 /// How an import makes rows of CSV or JSON; <see cref="CsvOptionsOf"/> describes them. Null means that the user has
-/// not chosen, so a doubtful cell gets a warning or is rejected.
+/// not chosen, so a doubtful cell is rejected.
 /// </summary>
 internal sealed record CsvOptions
 {
     internal string? Key { get; init; }
     internal GeneratedKeys? Generated { get; init; }
     internal bool MakesKeys => Key is not null || Generated is not null;
-    internal bool HasUniqueKeys { get; init; }
+    internal bool LastWins { get; init; }
     internal bool Creates { get; init; }
     internal Column[] Columns { get; init; } = [];
     internal string[] Skipped { get; init; } = [];
@@ -36,6 +36,9 @@ internal sealed record CsvOptions
     internal CsvGuard? Guard { get; init; }
     internal string[] Nulls { get; init; } = [];
     internal DecimalMark? Mark { get; init; }
+
+    /// <summary>The decimal marks that <c>--create</c> has found, by column.</summary>
+    internal Dictionary<string, DecimalMark?> Marks { get; init; } = [];
     internal TimeZoneInfo? Zone { get; init; }
     internal DateOrder? DateOrder { get; init; }
 }

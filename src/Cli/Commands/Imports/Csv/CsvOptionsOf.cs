@@ -19,7 +19,11 @@ internal sealed class CsvOptionsOf
         "number|uuid",
         "Gives each row its number in the file as its key, or a new UUID."
     );
-    private readonly Option<bool> _unique = Of<bool>("--unique-keys", null, "Rejects a row that repeats a key.");
+    private readonly Option<bool> _lastWins = Of<bool>(
+        "--last-wins",
+        null,
+        "Keeps the last row of a repeated key, which otherwise stops the import."
+    );
     private readonly Option<bool> _create = Of<bool>(
         "--create",
         null,
@@ -48,7 +52,7 @@ internal sealed class CsvOptionsOf
     private readonly Option<int?> _header = Of<int?>(
         "--header-line",
         "line",
-        "For CSV: the line number of the header."
+        "For CSV: the line number of the header. Every line below it is a row."
     );
     private readonly Option<string?> _separator = Of<string?>(
         "--separator",
@@ -64,12 +68,12 @@ internal sealed class CsvOptionsOf
         "--guard",
         "formulas|all|none",
         "For CSV: which cells the export escaped with a leading apostrophe, which the import removes. "
-            + "Default: formulas."
+            + "Default: formulas in a file with the heading key, and otherwise none."
     );
     private readonly Option<string[]> _nulls = Of<string[]>(
         "--null",
         "text",
-        "For CSV: a word that counts as an empty cell, such as NA. It may be repeated."
+        "For CSV: a word that counts as an empty cell, such as unknown. It may be repeated."
     );
     private readonly Option<DecimalMark?> _mark = Of<DecimalMark?>(
         "--decimal",
@@ -109,7 +113,7 @@ internal sealed class CsvOptionsOf
     }
 
     internal Option[] All =>
-        [_key, _generated, _unique, _create, _columns, _skipped, _replace, _encoding, .. OnlyForCsv];
+        [_key, _generated, _lastWins, _create, _columns, _skipped, _replace, _encoding, .. OnlyForCsv];
 
     private Option[] OnlyForCsv => [_header, _separator, _escapes, _guard, _nulls, _mark, _zone, _order];
 
@@ -120,6 +124,8 @@ internal sealed class CsvOptionsOf
             option => option is Option<bool> flag ? result.Given(flag) : result.GetResult(option) is { Implicit: false }
         );
 
+    internal bool LastWins(CommandResult result) => result.Given(_lastWins);
+
     internal bool MakesKeys(CommandResult result) =>
         result.GetResult(_key) is not null || result.GetResult(_generated) is not null;
 
@@ -129,7 +135,7 @@ internal sealed class CsvOptionsOf
         {
             Key = parsed.GetValue(_key),
             Generated = parsed.GetValue(_generated),
-            HasUniqueKeys = parsed.GetValue(_unique),
+            LastWins = parsed.GetValue(_lastWins),
             Creates = parsed.GetValue(_create),
             Columns = parsed.GetValue(_columns) ?? [],
             Skipped = parsed.GetValue(_skipped) ?? [],

@@ -1,47 +1,50 @@
+using System.Text.Json;
+using System.Text.RegularExpressions;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Infers the type of one CSV column, for <c>import --create</c>: the narrowest that all its cells fit. A column whose
-/// cells suggest different types is text, and one with an empty cell is nullable. <see cref="Add"/> gathers the
-/// evidence, and <see cref="Decide"/> chooses the type, and warns if the user may have meant another.
+/// Gathers the evidence about one CSV column, for <c>import --create</c>. CSV has no types, so beyond
+/// <see cref="ColumnProposal"/> it tells codes from numbers, and finds the decimal mark.
 /// </summary>
-internal sealed class CsvProposal(int cellIndex, string name, CsvValues values, DecimalMark? mark)
+internal sealed partial class CsvProposal(int place, string name, CsvHeader header, CsvOptions options)
 {
     private const int MinCodeLength = 4;
 
-    // The type that fits all cells so far; null before the first.
-    private Column? _column;
-    private bool _hasEmpty;
-    private bool _hasFraction;
+    private readonly ColumnProposal _column = new(name);
+    private (long Line, string Text)? _firstNumber;
 
-    // Examples for the warnings: the first cell, the first that is no number, and the first with thousands separators.
-    private (long Line, string Text)? _first;
-    private (long Line, string Text)? _firstNonNumber;
-    private (long Line, string Text)? _firstGrouped;
+    // The decimal mark of the first number that fits only one.
+    private DecimalMark? _mark;
+    private long _withMarks;
+    private int _longestInteger;
+    private bool _hasAmount;
+    private bool _hasCode;
+    private bool _hasLooseNumber;
+    private bool _hasOddNumber;
+    private bool _hasQuotedJson;
+    private bool _hasValue;
+    private bool _allHavePlus = true;
+    private bool _allAreQuotedCodes = true;
+    private bool _allAreSerialDates = true;
 
-    // The cells that look like numbers, minus those that don't. Placeholders such as N/A count for neither.
-    private long _numericLead;
+    private bool IsUnnamed => header.Line.Cells[place].Length == 0;
 
-    // Whether all cells are quoted digits of the same length, as postcodes are.
-    private bool _hasOnlyQuotedCodes = true;
-
-    /// <summary>Reads a whole file, and infers all its columns, except those that <c>--column</c> states.</summary>
-    internal static async Task<TableDefinition> ReadAsync(
+    /// <summary>Reads a whole file, and infers its columns, except those that <c>--column</c> states.</summary>
+    /// <returns>The table, and the options with the decimal marks that the file shows.</returns>
+    internal static async Task<(TableDefinition Table, CsvOptions Options)> ReadAsync(
         Stream text,
         CsvOptions options,
-        CsvWarnings warnings,
         CancellationToken cancellation
     )
     {
-        var file = await CsvFile.OpenAsync(text, columns: null, options, warnings, cancellation);
+        var file = await CsvFile.OpenAsync(text, columns: null, options, cancellation);
         var header = file.Header;
-        var values = new CsvValues(header.Separator, options);
         if (
             Array.Find(
                 options.Columns,
-                column => header.Named.All(each => each.Index != header.PlaceOf(column.Name))
+                column => !header.Named.Any(each => each.Index == header.PlaceOf(column.Name))
             ) is
             { } unknown
         )
@@ -49,107 +52,188 @@ internal sealed class CsvProposal(int cellIndex, string name, CsvValues values, 
             throw header.Error($"lacks the column {CsvFile.Show(unknown.Name)}, which --column names");
         }
 
-        // A single key column is left out. The parts of a combined key stay columns, so that filters can use them.
+        // The column that --key names stays, so that filters can use it. An export's keys were no column.
         var found = (
             from each in header.Named
             let stated = Array.FindLast(options.Columns, column => header.PlaceOf(column.Name) == each.Index)
-            where stated is not null || header.Keys.Length != 1 || header.Keys[0] != each.Index
-            select (
-                Stated: stated is null ? null : stated with { Name = each.Item },
-                Proposal: new CsvProposal(each.Index, each.Item, values, options.Mark)
-            )
+            where stated is not null || options.MakesKeys || header.Keys[0] != each.Index
+            select (Name: each.Item, Stated: stated, Proposal: new CsvProposal(each.Index, each.Item, header, options))
         ).ToList();
-        var quotesAll = true;
-        await foreach (var record in file.ReadAsync(cancellation).Where(static record => record.Error is null))
+        var (rows, quotesAll) = (0L, true);
+        await foreach (var record in file.ReadAsync(cancellation))
         {
-            quotesAll = quotesAll && record.Cells.Index().All(cell => cell.Item is null || record.IsQuoted[cell.Index]);
-            found.ForEach(each => each.Proposal.Add(record));
+            if (record.Error is null)
+            {
+                rows++;
+                quotesAll =
+                    quotesAll && record.Cells.Index().All(cell => cell.Item is null || record.IsQuoted[cell.Index]);
+                found.ForEach(each => each.Proposal.Add(record));
+            }
         }
 
-        return found.Count > 0
-            ? new TableDefinition
+        var decided = (
+            from each in found
+            where each.Stated is not null || !each.Proposal.IsUnnamed || each.Proposal._hasValue
+            select (
+                each.Proposal,
+                Column: each.Stated is { } stated
+                    ? stated with
+                    {
+                        Name = each.Name,
+                    }
+                    : each.Proposal.Decide(rows, quotesAll)
+            )
+        ).ToList();
+        if (decided.Count == 0)
+        {
+            throw new InvalidDataException("the file has only keys, so --create finds no columns");
+        }
+
+        var numbers = decided.FindAll(static each => each.Column.Type is ColumnType.Number);
+        DecimalMark[] shown = [.. numbers.Select(static each => each.Proposal._mark).OfType<DecimalMark>().Distinct()];
+        return (
+            new TableDefinition { Columns = [.. decided.Select(static each => each.Column)] },
+            options with
             {
-                Columns = [.. found.Select(each => each.Stated ?? each.Proposal.Decide(quotesAll, warnings))],
+                Marks = numbers.ToDictionary(static each => each.Column.Name, each => each.Proposal.MarkAmong(shown)),
             }
-            : throw new InvalidDataException("the file has only keys, so --create finds no columns");
+        );
     }
 
     private void Add(CsvRecord record)
     {
-        if (record.Cells[cellIndex]?.Trim() is not { Length: > 0 } cell)
+        if (record.Cells[place]?.Trim() is not { Length: > 0 } cell)
         {
-            _hasEmpty = true;
             return;
         }
 
-        _first ??= (record.Line, cell);
-        _numericLead +=
-            CsvNumbers.LooksNumeric(cell) ? 1
-            : cell is "NA" or "N/A" or "NaN" or "-" ? 0
-            : -1;
-        if (_column is { Type: ColumnType.Text, Format: null })
+        var kind = cell switch
         {
-            // No further cell can change the type.
-            return;
-        }
-
-        var column = values.Propose(name, cell);
-        _firstNonNumber ??= column.Type is ColumnType.Number ? null : (record.Line, cell);
-        _column = _column is null || _column == column ? column : new Column(name, ColumnType.Text);
-        if (mark is not null)
+            _ when CsvNumbers.LooksNumeric(cell) => CellKind.Number,
+            _ when bool.TryParse(cell, out _) => CellKind.Boolean,
+            ['{', ..] when CsvValues.KindOf(cell) is JsonTokenType.StartObject => CellKind.Object,
+            ['[', ..] when CsvValues.KindOf(cell) is JsonTokenType.StartArray => CellKind.Array,
+            _ when options.Zone is not null && CsvTimes.LooksLikeTime(cell) => CellKind.Time,
+            _ => ColumnProposal.KindOf(cell),
+        };
+        _hasValue = true;
+        _column.Add(kind);
+        if (kind is CellKind.Number)
         {
-            var (fraction, group) = mark is DecimalMark.Comma ? (',', '.') : ('.', ',');
-            _hasFraction |= cell.Contains(fraction);
-            _firstGrouped ??= cell.Contains(group) ? (record.Line, cell) : null;
+            AddNumber(cell, record);
         }
+        else if (kind is not CellKind.Marker)
+        {
+            _hasOddNumber = _hasOddNumber || OddNumber().IsMatch(cell);
 
-        _hasOnlyQuotedCodes &=
-            record.IsQuoted[cellIndex] && cell.Length == _first.Value.Text.Length && cell.All(char.IsAsciiDigit);
+            // An export quotes text that looks like JSON only in a column of the type any.
+            _hasQuotedJson |= !options.MakesKeys && cell is ['"', ..] && QuotedJson().IsMatch(cell);
+        }
     }
 
-    private Column Decide(bool quotesAll, CsvWarnings warnings)
+    private void AddNumber(string cell, CsvRecord record)
     {
-        var column = _column ?? new Column(name, ColumnType.Text);
+        var first = (_firstNumber ??= (record.Line, cell)).Text;
+        var isInteger = !cell.AsSpan().TrimStart("+-").ContainsAnyExceptInRange('0', '9');
+        _hasCode |= cell is ['0', >= '0' and <= '9', ..] || (isInteger && cell is ['+', ..] && cell.Length > 7);
+        _hasLooseNumber = _hasLooseNumber || !CsvNumbers.IsJson(cell);
+        _allHavePlus &= isInteger && cell[0] == '+';
+        _allAreQuotedCodes &= isInteger && record.IsQuoted[place] && cell.Length == first.Length;
+        _allAreSerialDates = _allAreSerialDates && SerialDate().IsMatch(cell);
+        if (isInteger)
+        {
+            _longestInteger = Math.Max(_longestInteger, cell.AsSpan().TrimStart('-').Length);
+        }
+        else if (cell.AsSpan().ContainsAny('.', ','))
+        {
+            _withMarks++;
+            _mark ??= CsvNumbers.MarkOf(cell);
+            _hasAmount = _hasAmount || !Triples().IsMatch(cell);
+        }
+    }
+
+    private Column Decide(long rows, bool quotesAll)
+    {
+        // Quotes mark postcodes as text, but say nothing in a file that has them around every cell.
+        var isCode =
+            _hasCode
+            || (
+                _firstNumber is { Text.Length: var length }
+                && (_allHavePlus || (_allAreQuotedCodes && !quotesAll && length >= MinCodeLength))
+            );
+        var isKey = header.Keys.Contains(place);
+        var hasText = _column.CountOf(CellKind.Text) + _column.CountOf(CellKind.Time) > 0;
+        var kind = _column.Kind() switch
+        {
+            _ when _hasQuotedJson => CellKind.Any,
+            _ when isCode || !_hasValue => CellKind.Text,
+
+            // Words stay beside the numbers. But a filter would miss "about 5", so the check of the file names it.
+            CellKind.Any when _column.IsMostly(CellKind.Number) => (_hasLooseNumber, isKey) switch
+            {
+                (true, true) => CellKind.Text,
+                (false, _) when isKey || !_hasOddNumber => CellKind.Any,
+                _ => CellKind.Number,
+            },
+            CellKind.Any when hasText || _hasLooseNumber => CellKind.Text,
+            var other => other,
+        };
+
+        // The values alone are no evidence: salaries and postcodes have five digits too.
         if (
-            column.Type is ColumnType.Number
-            && _hasOnlyQuotedCodes
-            && _first is (var line, { Length: >= MinCodeLength } code)
+            kind is CellKind.Number
+            && _allAreSerialDates
+            && DateName().IsMatch(name)
+            && _firstNumber is var (line, day)
         )
         {
-            // Quotes mark postcodes as text, but say nothing in a file that has them around every cell.
-            var (chosen, other) = quotesAll ? ("number", "string") : ("string", "number");
-            warnings.Add(
-                line,
-                code,
-                $"{name} has digits in quotes, and becomes a {chosen}: --column '{name}:{other}' changes that."
-            );
-            column = quotesAll ? column : new Column(name, ColumnType.Text);
-        }
-        else if (column.Type is ColumnType.Number && !_hasFraction && _firstGrouped is { } grouped)
-        {
-            // Without a fraction in the column, 702.611.150 may as well be an article number, and 128,256 a list.
-            warnings.Add(
-                grouped.Line,
-                grouped.Text,
-                $"{name} becomes a number column, and loses its separators: --column '{name}:string' keeps them."
-            );
-        }
-        else if (_numericLead > 0 && _firstNonNumber is { } nonNumber && !nonNumber.Text.All(char.IsAsciiDigit))
-        {
-            // Most cells are numbers, so the others may be mistakes.
-            var advice = values.FitsNumber(nonNumber.Text)
-                ? $"add --column '{name}:number{(_hasEmpty ? "?" : "")}'"
-                : "see --decimal, --null and --column";
-            warnings.Add(
-                nonNumber.Line,
-                nonNumber.Text,
-                $"Therefore the column {name} becomes a string, and compares as text: for a number, {advice}."
+            throw new InvalidDataException(
+                $"line {line} has {CsvFile.Show(day)}, which may be a spreadsheet's serial date: save the column "
+                    + $"formatted as dates, or specify --column {CsvFile.Show(name + ":number")}"
             );
         }
 
-        return column with
-        {
-            Nullable = _hasEmpty,
-        };
+        return _column.ColumnOf(kind, rows);
     }
+
+    /// <summary>The column's decimal mark, given those that the file's numbers show; null if it stays in doubt.</summary>
+    private DecimalMark? MarkAmong(DecimalMark[] shown)
+    {
+        // Groups of three digits alone may be lists or article numbers, and so may 91,267 beside 40760.
+        var mayBeGrouped = _hasAmount && _longestInteger <= 3;
+        var mark = shown switch
+        {
+            _ when _hasAmount && _mark is not null => _mark,
+            [var only] when mayBeGrouped => only,
+
+            // Fractions would not all have three digits while other numbers have none.
+            [] when mayBeGrouped && _longestInteger > 0 && _withMarks >= 3 && header.Line.Separator == ',' =>
+                DecimalMark.Point,
+            _ => null,
+        };
+
+        // Between other separators, 2,5 is as likely a list.
+        return mark is DecimalMark.Point || header.Line.Separator == ';' ? mark : null;
+    }
+
+    [GeneratedRegex(@"\d|^[+-]?(?i:inf|infinity|∞)\z", RegexOptions.CultureInvariant)]
+    private static partial Regex OddNumber();
+
+    [GeneratedRegex("""^"(true|false|null|-?[0-9][0-9.eE+-]*|\[.*\]|\{.*\}|\\".*")"\z""")]
+    private static partial Regex QuotedJson();
+
+    [GeneratedRegex(@"^[0-9]{3}([.,][0-9]{3})+\z")]
+    private static partial Regex Triples();
+
+    /// <summary>Matches the days from 1927 to 2091, with or without a time of day.</summary>
+    [GeneratedRegex(@"^[1-6][0-9]{4}([.,][0-9]+)?\z")]
+    private static partial Regex SerialDate();
+
+    /// <summary>Matches a name such as <c>date</c>, <c>start_date</c>, <c>paidAt</c> or <c>Lieferdatum</c>.</summary>
+    [GeneratedRegex(
+        @"(?i:^date[ _]of|((?<![a-z])((start|end|due|birth)?date|day|datetime|timestamp|born|dob|created|updated|joined)"
+            + @"|datum|dato|fecha|birthday|[ _](at|on))\z)|[a-z](Date|At)\z",
+        RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture
+    )]
+    private static partial Regex DateName();
 }

@@ -12,13 +12,8 @@ namespace RaftCluster.Cli;
 /// An import replaces whole rows. So if the file lacks some of the table's columns, it is refused when
 /// <c>mayLoseValues</c> says that existing rows could lose their values there.
 /// </remarks>
-internal sealed class CsvReader(
-    Stream text,
-    TableDefinition table,
-    CsvOptions options,
-    CsvWarnings warnings,
-    Func<Task<bool>> mayLoseValues
-) : IImportReader
+internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions options, Func<Task<bool>> mayLoseValues)
+    : IImportReader
 {
     /// <summary>The one heading beside the keys for a table without columns. Its cells are whole rows.</summary>
     internal const string WholeRow = "value";
@@ -31,72 +26,58 @@ internal sealed class CsvReader(
     {
         var columns = table.Columns ?? [new Column(WholeRow, ColumnType.Object)];
         string[] names = [.. columns.Select(static column => column.Name)];
-        var file = await CsvFile.OpenAsync(text, names, options, warnings, cancellation);
+        var file = await CsvFile.OpenAsync(text, names, options, cancellation);
         var header = file.Header;
-        var places = MatchColumns(header, [.. columns], names);
+        var (places, unnamed) = MatchColumns(header, [.. columns], names);
         if (places.Count < names.Length && options.Generated is null && await mayLoseValues())
         {
             throw header.Error(DescribeLoss(names.Except(places.Select(static place => place.Column.Name)), table));
         }
 
-        var values = new CsvValues(header.Separator, options);
+        var values = places.ConvertAll(place => new CsvValues(place.Column, header.Line.Separator, options));
+        var numericKeys = places.FindAll(place =>
+            place.Column.Type is ColumnType.Number && header.Keys.Contains(place.At)
+        );
         var keys = new CsvKeys(header.Keys, options);
-        var totals = new CsvTotals(header, options, warnings);
-
-        // A user who has declared a column as a number expects numbers.
-        var declared = options.Creates ? options.Columns : [.. columns.Where(static c => c.Type is ColumnType.Number)];
-        var dates = header
-            .Named.Where(each => declared.All(column => header.PlaceOf(column.Name) != each.Index))
-            .Select(static each => new SerialDates(each.Index, each.Item))
-            .ToList();
         var buffer = new ArrayBufferWriter<byte>();
         await using var json = new Utf8JsonWriter(
             buffer,
-            new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
+            new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true }
         );
-        await foreach (var (line, cells, _, unreadable) in file.ReadAsync(cancellation))
+        await foreach (var record in file.ReadAsync(cancellation))
         {
-            totals.Add(line, cells);
-            dates.ForEach(column => column.Add(line, cells));
-            var error = unreadable;
+            yield return RowOf(record);
+        }
+
+        ImportedRow RowOf(CsvRecord record)
+        {
+            var (line, cells, _, error) = record;
+            error ??= CheckUnnamed(cells, unnamed);
             buffer.ResetWrittenCount();
             json.Reset();
             json.WriteStartObject();
-            foreach (var (at, column) in places)
+            for (var at = 0; at < places.Count; at++)
             {
-                error ??= values.Write(json, column, cells[at]);
-                if (
-                    error is null
-                    && column.Type is ColumnType.Number
-                    && cells[at].AsSpan().Trim() is ['0', >= '0' and <= '9', ..]
-                )
-                {
-                    warnings.Add(
-                        line,
-                        cells[at]!,
-                        $"{column.Name} is a number column, so it loses leading zeros: use a string column to "
-                            + "keep them."
-                    );
-                }
+                error ??= values[at].Write(json, cells[places[at].At]);
             }
 
             json.WriteEndObject();
-            await json.FlushAsync(cancellation);
+            json.Flush();
             var value = table.Columns is null
                 ? Encoding.UTF8.GetBytes(cells[places[0].At] ?? "")
                 : buffer.WrittenSpan.ToArray();
-            yield return keys.Checked(
-                new ImportedRow(line, keys.Next(cells), value)
-                {
-                    IsObject = true,
-                    HasExportedKey = !options.MakesKeys,
-                    Error = error,
-                }
-            );
-        }
+            foreach (var (place, _) in numericKeys)
+            {
+                cells[place] = CsvKeys.OfNumber(cells[place] ?? "");
+            }
 
-        totals.End();
-        dates.ForEach(column => column.End(warnings));
+            return new ImportedRow(line, keys.Next(cells), value)
+            {
+                IsObject = true,
+                HasExportedKey = !options.MakesKeys,
+                Error = error,
+            };
+        }
     }
 
     /// <summary>Says why a file that lacks some columns may not overwrite rows, and what to do.</summary>
@@ -105,14 +86,34 @@ internal sealed class CsvReader(
         + (table.Leaderless is null ? "--keep-existing writes only new rows, and " : "")
         + "--replace resets those columns";
 
-    /// <summary>
-    /// Matches the file's headings with the table's columns, and returns each column with its index in a record. It
-    /// throws for an unknown heading other than the key's, and for a missing column that needs a value.
-    /// </summary>
-    private List<(int At, Column Column)> MatchColumns(CsvHeader header, Column[] columns, string[] names)
+    /// <summary>Rejects a cell that has neither a heading nor a column, except the row numbers of pandas and R.</summary>
+    private static string? CheckUnnamed(string?[] cells, List<int> unnamed)
     {
-        var places = new List<(int At, Column Column)>();
-        string[] headings = [.. header.Headings.Select((heading, at) => header.Skipped.Contains(at) ? "" : heading)];
+        foreach (var at in unnamed)
+        {
+            if (cells[at] is { } cell && !string.IsNullOrWhiteSpace(cell) && !(at == 0 && cell.All(char.IsAsciiDigit)))
+            {
+                return $"its cell {at + 1}, {CsvFile.Show(cell)}, has no heading, and the table has no column "
+                    + $"column_{at + 1}: --key '#{at + 1}' makes it the key, and --skip-column '#{at + 1}' leaves it out";
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Matches the file's headings with the table's columns. It returns each column with its index in a record, and the
+    /// other indexes that have no heading. It throws for an unknown heading other than the key's, and for a missing
+    /// column that needs a value.
+    /// </summary>
+    private (List<(int At, Column Column)> Places, List<int> Unnamed) MatchColumns(
+        CsvHeader header,
+        Column[] columns,
+        string[] names
+    )
+    {
+        var (places, unnamed) = (new List<(int At, Column Column)>(), new List<int>());
+        string[] headings = [.. header.Names.Select((heading, at) => header.Skipped.Contains(at) ? "" : heading)];
         foreach (var (at, heading) in header.Named)
         {
             // Names also match in another case. If several headings match one column, the exact one gets it.
@@ -120,6 +121,10 @@ internal sealed class CsvReader(
             if (index >= 0 && CsvHeader.IndexOf(headings, names[index]) == at)
             {
                 places.Add((at, columns[index]));
+            }
+            else if (!header.Keys.Contains(at) && header.Line.Cells[at].Length == 0)
+            {
+                unnamed.Add(at);
             }
             else if (!header.Keys.Contains(at))
             {
@@ -130,14 +135,14 @@ internal sealed class CsvReader(
                                 ? $"columns: it takes each row as JSON under the heading '{WholeRow}'"
                                 : $"such column: it has {RowText.Printable(string.Join(", ", names))}"
                         )
-                        + ". --skip-column leaves it out"
+                        + ". --skip-column leaves it out, and --header-line names another line"
                 );
             }
         }
 
         var lacking = columns.Except(places.Select(static place => place.Column));
         return lacking.FirstOrDefault(static column => column is { Nullable: false, Default: null }) is { } required
-            ? throw header.Error($"lacks the column {CsvFile.Show(required.Name)}, " + "which has no default")
-            : places;
+            ? throw header.Error($"lacks the column {CsvFile.Show(required.Name)}, which has no default")
+            : (places, unnamed);
     }
 }

@@ -1,12 +1,10 @@
 using System.Text;
-using System.Text.Unicode;
 using nietras.SeparatedValues;
 
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Feeds a file to the parser, the library Sep. Each byte becomes one character, and each cell is decoded afterwards,
-/// so that an error names the line with the invalid bytes.
+/// Feeds a file to the parser, the library Sep. Each byte becomes one character, and each cell is decoded afterwards.
 /// </summary>
 /// <remarks>
 /// Sep lets any quote open a quoted section, but spreadsheets only one at the start of a cell. So this reader hides the
@@ -16,7 +14,7 @@ internal sealed class CsvText(Stream utf8, char separator, CsvEscapes? escapes) 
 {
     internal const char HiddenQuote = '\u0122';
 
-    private readonly byte[] _bytes = new byte[16 << 10];
+    private readonly byte[] _bytes = new byte[4 << 10];
     private Place _place;
 
     private enum Place
@@ -36,19 +34,10 @@ internal sealed class CsvText(Stream utf8, char separator, CsvEscapes? escapes) 
             DisableQuotesParsing = escapes is CsvEscapes.Backslash,
         };
 
-    /// <summary>Decodes a cell, and returns whether it is valid UTF-8.</summary>
-    internal static bool TryDecode(ReadOnlySpan<char> octets, out string text)
-    {
-        text = octets.ToString().Replace(HiddenQuote, '"');
-        if (Ascii.IsValid(text))
-        {
-            return true;
-        }
-
-        var bytes = Encoding.Latin1.GetBytes(text);
-        text = Encoding.UTF8.GetString(bytes);
-        return Utf8.IsValid(bytes);
-    }
+    internal static string Decode(ReadOnlySpan<char> octets) =>
+        Ascii.IsValid(octets)
+            ? octets.ToString()
+            : Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(octets.ToString().Replace(HiddenQuote, '"')));
 
     public override int Read(Span<char> buffer) =>
         Widen(buffer[..utf8.Read(_bytes, 0, Math.Min(buffer.Length, _bytes.Length))]);

@@ -1,85 +1,80 @@
 using System.Text;
+using System.Text.Encodings.Web;
 using System.Text.Json;
 using RaftCluster.Client;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Converts CSV cells to the JSON values of a table's columns, and proposes types for a new table.</summary>
-internal sealed class CsvValues(char separator, CsvOptions options)
+/// <summary>Converts the cells of one CSV column to the JSON values of a table's column.</summary>
+internal sealed class CsvValues(Column column, char separator, CsvOptions options)
 {
-    private readonly CsvNumbers _numbers = new(separator, options.Mark);
+    private readonly JsonEncodedText _name = JsonEncodedText.Encode(
+        column.Name,
+        JavaScriptEncoder.UnsafeRelaxedJsonEscaping
+    );
+    private readonly bool _isText = column is { Type: ColumnType.Text, Format: not Column.TimeFormat };
+    private readonly bool _takesMarkers = ColumnProposal.TakesMarkers(column);
+    private readonly CsvNumbers _numbers = new(
+        separator,
+        options.Mark ?? options.Marks.GetValueOrDefault(column.Name),
+        takesPercent: options.Creates
+    );
 
-    /// <summary>Writes a cell as a member of its row. Returns what is wrong with it, or null.</summary>
-    internal string? Write(Utf8JsonWriter row, Column column, string? cell)
+    /// <summary>Writes a cell as a field of its row. Returns what is wrong with it, or null.</summary>
+    internal string? Write(Utf8JsonWriter row, string? cell)
     {
-        var isText = column is { Type: ColumnType.Text, Format: not Column.TimeFormat };
-        if (cell is null || (!isText && column.Type is not ColumnType.Any && string.IsNullOrWhiteSpace(cell)))
+        if (
+            cell is null
+            || (_takesMarkers && ColumnProposal.IsMarker(cell))
+            || (!_isText && column.Type is not ColumnType.Any && string.IsNullOrWhiteSpace(cell))
+        )
         {
             if (column.Nullable)
             {
-                row.WriteNull(column.Name);
+                row.WriteNull(_name);
             }
-            else if (column.Default is null && isText)
+            else if (column.Default is null && _isText)
             {
                 // A spreadsheet saves empty text without its quotes.
-                row.WriteString(column.Name, "");
+                row.WriteString(_name, "");
             }
             else if (column.Default is null)
             {
-                return $"{column.Name} is empty, and has no default";
+                return $"{column.Name} has no value, and is not nullable and has no default";
             }
 
             return null;
         }
 
-        if (isText || (column.Type is ColumnType.Any && KindOf(cell) is JsonTokenType.None))
+        if (_isText || (column.Type is ColumnType.Any && KindOf(cell) is JsonTokenType.None))
         {
-            row.WriteString(column.Name, cell);
+            row.WriteString(_name, cell);
             return null;
         }
 
-        (string? json, string expected) = column.Type switch
+        var json = cell;
+        var why = column.Type switch
         {
-            ColumnType.Text => CsvTimes.Convert(cell.Trim(), options, out var time) is { } why
-                ? (null, why)
-                : ($"\"{time}\"", ""),
-            ColumnType.Number => _numbers.Read(cell.Trim()) is { } number
-                ? (number, "")
-                : (null, _numbers.WhyNone(cell.Trim())),
-            ColumnType.Boolean => (BooleanOf(cell.Trim()), "is neither true nor false"),
-            ColumnType.Object => (KindOf(cell) is JsonTokenType.StartObject ? cell : null, "is not a JSON object"),
-            ColumnType.Array => (KindOf(cell) is JsonTokenType.StartArray ? cell : null, "is not a JSON array"),
-            _ => (KindOf(cell) is JsonTokenType.None ? null : cell, "is not JSON"),
+            ColumnType.Text => CsvTimes.Convert(cell.Trim(), options, out json),
+            ColumnType.Number => _numbers.Convert(cell.Trim(), out json),
+            ColumnType.Boolean => (json = BooleanOf(cell.Trim())).Length > 0 ? null : "is neither true nor false",
+            ColumnType.Object when KindOf(cell) is not JsonTokenType.StartObject => "is not a JSON object",
+            ColumnType.Array when KindOf(cell) is not JsonTokenType.StartArray => "is not a JSON array",
+            _ => null,
         };
-        if (json is null)
+        if (why is not null)
         {
-            return $"{column.Name} has {CsvFile.Show(cell)}, which {expected}";
+            return $"{column.Name} has {CsvFile.Show(cell)}, which {why}"
+                + (
+                    options.Creates
+                        ? $". --column {CsvFile.Show(column.Name + ":string")} keeps the column as text"
+                        : ""
+                );
         }
 
-        row.WritePropertyName(column.Name);
-        row.WriteRawValue(json, skipInputValidation: true);
+        row.WritePropertyName(_name);
+        row.WriteRawValue(column.Type is ColumnType.Text ? $"\"{json}\"" : json, skipInputValidation: true);
         return null;
-    }
-
-    internal bool FitsNumber(string cell) => _numbers.Read(cell) is not null;
-
-    /// <summary>The column that a trimmed cell suggests. A time without an offset needs <c>--time-zone</c>.</summary>
-    internal Column Propose(string name, string cell)
-    {
-        var type = cell switch
-        {
-            _ when _numbers.Suggests(cell) => ColumnType.Number,
-            _ when bool.TryParse(cell, out _) => ColumnType.Boolean,
-            ['{', ..] when KindOf(cell) is JsonTokenType.StartObject => ColumnType.Object,
-            ['[', ..] when KindOf(cell) is JsonTokenType.StartArray => ColumnType.Array,
-            _ => ColumnType.Text,
-        };
-        return
-            type is ColumnType.Text
-            && (TimeText.Convert(cell, out _) is null || (options.Zone is not null && CsvTimes.LooksLikeTime(cell)))
-            ? Column.Time(name)
-            : new Column(name, type);
     }
 
     /// <summary>The first token of text that is one JSON value; otherwise <see cref="JsonTokenType.None"/>.</summary>
@@ -108,11 +103,11 @@ internal sealed class CsvValues(char separator, CsvOptions options)
         }
     }
 
-    private static string? BooleanOf(string text) =>
+    private static string BooleanOf(string text) =>
         text.ToUpperInvariant() switch
         {
             "TRUE" or "T" or "YES" or "1" => "true",
             "FALSE" or "F" or "NO" or "0" => "false",
-            _ => null,
+            _ => "",
         };
 }

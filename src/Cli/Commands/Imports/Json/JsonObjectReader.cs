@@ -3,29 +3,22 @@ using System.Runtime.CompilerServices;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using RaftCluster.Client;
-using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Reads each object of a JSON file as a row of a table. It converts no value.</summary>
+/// <summary>Reads each object of a JSON file as a row of a table.</summary>
 /// <param name="text">The file's text, in UTF-8.</param>
 /// <param name="table">The table that the rows must fit.</param>
 /// <param name="options">The keys of the rows, and the fields to leave out.</param>
 /// <param name="mayLoseValues">Whether the import may overwrite rows, which lose the columns that it lacks.</param>
-/// <param name="isChecked">Whether the whole file is read before anything is written.</param>
 internal sealed class JsonObjectReader(
     Stream text,
     TableDefinition table,
     CsvOptions options,
-    Func<Task<bool>> mayLoseValues,
-    bool isChecked
+    Func<Task<bool>> mayLoseValues
 ) : IImportReader
 {
-    private readonly Dictionary<string, Column>? _columns = table.Columns?.ToDictionary(static column => column.Name);
-    private readonly Column[] _required =
-    [
-        .. (table.Columns ?? []).Where(static column => column is { Nullable: false, Default: null }),
-    ];
+    private readonly JsonColumns? _columns = table.Columns is null ? null : new(table);
 
     // The columns and the skipped fields that no object has had so far.
     private readonly HashSet<string> _unseenColumns = [.. (table.Columns ?? []).Select(static column => column.Name)];
@@ -51,34 +44,15 @@ internal sealed class JsonObjectReader(
             buffer.ResetWrittenCount();
             json.Reset();
             var row = Read(record, json, buffer);
-
-            // Rows from a pipe are written as they arrive, so the first valid one stands for all.
-            if (!isChecked && !hasRows && row.Error is null)
-            {
-                await CheckNamesAsync("the first object");
-            }
-
             hasRows |= row.Error is null;
             yield return row;
         }
 
-        if (isChecked && hasRows)
+        if (hasRows)
         {
-            await CheckNamesAsync("the file");
+            await CheckNamesAsync();
         }
     }
-
-    /// <summary>The type of the column that holds exactly a value's kind; null for JSON's null.</summary>
-    internal static ColumnType? TypeOf(JsonElement value) =>
-        value.ValueKind switch
-        {
-            JsonValueKind.String => ColumnType.Text,
-            JsonValueKind.Number => ColumnType.Number,
-            JsonValueKind.True or JsonValueKind.False => ColumnType.Boolean,
-            JsonValueKind.Object => ColumnType.Object,
-            JsonValueKind.Array => ColumnType.Array,
-            _ => null,
-        };
 
     /// <summary>Lists an object's fields for a message, and says how to get at rows that it only wraps.</summary>
     internal static string DescribeFields(JsonElement item)
@@ -100,17 +74,17 @@ internal sealed class JsonObjectReader(
             );
     }
 
-    private async Task CheckNamesAsync(string source)
+    private async Task CheckNamesAsync()
     {
         // A mistyped name would import the field that was to be left out.
         if (_unseenSkipped.FirstOrDefault() is { } skipped)
         {
-            throw new InvalidDataException($"{source} has no field {CsvFile.Show(skipped)}, which --skip-column names");
+            throw new InvalidDataException($"the file has no field {CsvFile.Show(skipped)}, which --skip-column names");
         }
 
         if (_unseenColumns.Count > 0 && options.Generated is null && await mayLoseValues())
         {
-            throw new InvalidDataException($"{source} {CsvReader.DescribeLoss(_unseenColumns, table)}");
+            throw new InvalidDataException($"the file {CsvReader.DescribeLoss(_unseenColumns, table)}");
         }
     }
 
@@ -123,12 +97,15 @@ internal sealed class JsonObjectReader(
             var cells = new string?[_keyNames.Length];
             var keyError = ReadKey(record.Value, cells);
             row = row with { Key = keys.Next(cells) };
-            if ((record.Error ?? keyError ?? Write(record.Value, json)) is { } error)
+            if ((record.Error ?? keyError ?? (row.Key.Length > 0 ? Write(record.Value, json) : null)) is { } error)
             {
                 return row with { Error = error };
             }
 
-            return keys.Checked(row with { Value = buffer.WrittenSpan.ToArray() });
+            return row with
+            {
+                Value = buffer.WrittenSpan.ToArray(),
+            };
         }
         catch (InvalidOperationException)
         {
@@ -164,7 +141,7 @@ internal sealed class JsonObjectReader(
 
             cells[at] = part.ValueKind is JsonValueKind.String or JsonValueKind.Null
                 ? part.GetString()
-                : part.GetRawText();
+                : CsvKeys.OfNumber(part.GetRawText());
         }
 
         return null;
@@ -185,43 +162,32 @@ internal sealed class JsonObjectReader(
             {
                 field.WriteTo(json);
             }
-            else if (_columns.TryGetValue(name, out var column))
+            else if (_columns.Find(name) is var column && (column is not null || !_keyNames.Contains(name)))
             {
-                if (Mismatch(column, field.Value) is { } why)
-                {
-                    return $"{CsvFile.Show(name)} has {CsvFile.Show(field.Value.GetRawText())}, which {why}";
-                }
-
+                // A key field needs no column, because the row's key has its value.
                 _ = _unseenColumns.Remove(name);
-                field.WriteTo(json);
-            }
-            // The row's key has the value of a key field.
-            else if (!_keyNames.Contains(name))
-            {
-                return $"it has the field {CsvFile.Show(name)}, and the table has no such column: it has "
-                    + $"{CsvFile.Show(string.Join(", ", _columns.Keys))}. 'raftctl table add-column' adds it, and "
-                    + "--skip-column leaves it out";
+                if (column is { Nullable: true } && IsMarker(column, field.Value))
+                {
+                    json.WriteNull(name);
+                }
+                else if (_columns.Check(name, field.Value) is { } error)
+                {
+                    return error;
+                }
+                else
+                {
+                    field.WriteTo(json);
+                }
             }
         }
 
         json.WriteEndObject();
         json.Flush();
-        return
-            Array.Find(
-                _required,
-                column => options.Skipped.Contains(column.Name) || !item.TryGetProperty(column.Name, out _)
-            )
-                is { } missing
-            ? $"it lacks the column {CsvFile.Show(missing.Name)}, which is not nullable and has no default"
-            : null;
+        return _columns?.CheckRequired(item, options.Skipped);
     }
 
-    private static string? Mismatch(Column column, JsonElement value) =>
-        TypeOf(value) switch
-        {
-            null => column.Nullable ? null : "needs a nullable column",
-            var type when type != column.Type && column.Type is not ColumnType.Any =>
-                $"is not of the column's type {WireWords.Of(column.Type)}: correct it, or use a column of the type any",
-            _ => column.Format is Column.TimeFormat ? TimeText.Convert(value.GetString()!, out _) : null,
-        };
+    private static bool IsMarker(Column column, JsonElement value) =>
+        value.ValueKind is JsonValueKind.String
+        && ColumnProposal.TakesMarkers(column)
+        && ColumnProposal.IsMarker(value.GetString()!);
 }

@@ -5,8 +5,8 @@ using RaftCluster.Shared;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// For <c>--create</c>: finds the narrowest columns that store all rows of a JSON file unchanged. A field with values
-/// of several kinds gets the type <c>any</c>, and one that is ever null or missing is nullable.
+/// For <c>--create</c>: finds the columns of a JSON file. A field with values of several kinds gets the type
+/// <c>any</c>, and one that is ever null or missing is nullable.
 /// </summary>
 internal sealed class JsonProposal(CsvOptions options)
 {
@@ -27,7 +27,7 @@ internal sealed class JsonProposal(CsvOptions options)
             var name = property.Name;
             if (!_fields.TryGetValue(name, out var field))
             {
-                _fields[name] = field = new Field();
+                _fields[name] = field = new Field(name, isExport: !options.MakesKeys);
                 WhyNoColumns =
                     name.Length == 0 || CsvHeader.NameOf(name) != name
                         ? $"{CsvFile.Show(name)} is not a valid column name"
@@ -74,18 +74,16 @@ internal sealed class JsonProposal(CsvOptions options)
                 Columns =
                 [
                     .. _fields.Select(each =>
-                        Array.FindLast(options.Columns, column => column.Name == each.Key)
-                        ?? each.Value.ColumnOf(each.Key, _rows)
+                        Array.FindLast(options.Columns, column => column.Name == each.Key) ?? each.Value.ColumnOf(_rows)
                     ),
                 ],
             };
     }
 
-    private sealed class Field
+    /// <summary>A field of the rows. In an export, text was text: only the stored form of a time shows a time.</summary>
+    private sealed class Field(string name, bool isExport)
     {
-        private ColumnType? _type;
-        private bool _hasNull;
-        private bool _hasOnlyStoredTimes = true;
+        private readonly ColumnProposal _column = new(name);
 
         /// <summary>The number of rows that have the field.</summary>
         internal long Rows { get; private set; }
@@ -93,28 +91,31 @@ internal sealed class JsonProposal(CsvOptions options)
         internal void Add(JsonElement value)
         {
             Rows++;
-            if (JsonObjectReader.TypeOf(value) is not { } type)
+            if (value.ValueKind is not JsonValueKind.Null)
             {
-                _hasNull = true;
-                return;
+                _column.Add(
+                    value.ValueKind switch
+                    {
+                        JsonValueKind.String => KindOf(value.GetString()!),
+                        JsonValueKind.Number => CellKind.Number,
+                        JsonValueKind.Object => CellKind.Object,
+                        JsonValueKind.Array => CellKind.Array,
+                        _ => CellKind.Boolean,
+                    }
+                );
             }
-
-            _type = type == (_type ?? type) ? type : ColumnType.Any;
-
-            // A column of times would rewrite any other form, and lose its offset.
-            _hasOnlyStoredTimes =
-                _hasOnlyStoredTimes
-                && type is ColumnType.Text
-                && TimeText.Convert(value.GetString()!, out var stored) is null
-                && value.ValueEquals(stored);
         }
 
-        internal Column ColumnOf(string name, long rows) =>
-            (
-                _type is ColumnType.Text && _hasOnlyStoredTimes ? Column.Time(name) : new(name, _type ?? ColumnType.Any)
-            ) with
-            {
-                Nullable = _hasNull || Rows < rows,
-            };
+        internal Column ColumnOf(long rows)
+        {
+            var kind = _column.Kind();
+            var isText = isExport && kind is CellKind.Time && _column.CountOf(CellKind.Text) > 0;
+            return _column.ColumnOf(isText ? CellKind.Text : kind, rows);
+        }
+
+        private CellKind KindOf(string text) =>
+            !isExport ? ColumnProposal.KindOf(text)
+            : TimeText.Convert(text, out var stored) is null && stored == text ? CellKind.Time
+            : CellKind.Text;
     }
 }
