@@ -195,20 +195,22 @@ public sealed class CsvTests : IAsyncLifetime
             ExitCodes.Rejected
         );
 
-        Assert.Equal("2010 rows written, 1 refused, 1 written over an earlier row of the file", prompt.Out.Trim());
+        Assert.Equal("2009 rows written, 1 refused, 1 replaced by a later row", prompt.Out.Trim());
         Assert.Contains("on line 2011 is left out", prompt.Error, StringComparison.Ordinal);
-        Assert.Contains("1 row was written over a row with the same key", prompt.Error, StringComparison.Ordinal);
-        Assert.Equal(2 + 10, _node.Store.Applied.Revision - before);
+        Assert.Equal(2 + 9, _node.Store.Applied.Revision - before);
     }
 
     [Theory, InlineData(""), InlineData("--json")]
-    public async Task Repeated_keys_in_one_transaction_are_counted(string option)
+    public async Task Last_row_of_a_key_wins_and_overwritten_rows_are_counted(string option)
     {
+        await RunAsync($"import {FileOf("key,a\n1,old\n2,old")} --table t --create");
+
         var prompt = await RunAsync(
             $"import {FileOf("key,a\n1,x\n2,x\n1,y\n1,z")} --table t --create --last-wins {option}"
         );
 
         Assert.Contains("2 rows were written over a row with the same key", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal("1|a=z 2|a=x", await CellsAsync());
     }
 
     [Theory]

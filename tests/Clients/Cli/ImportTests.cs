@@ -70,7 +70,7 @@ public sealed class ImportTests : IAsyncLifetime
             {
                 "{\"key\":\"a\",\"value\":\"1\"}{\"key\":\"b\",\"value\":\"1\"}\r\n{\"key\":\"a\",\"value\":\"2\"}",
                 "--last-wins",
-                "3 rows written, 1 written over an earlier row of the file",
+                "2 rows written, 1 replaced by a later row",
                 "a=2 b=1"
             },
             {
@@ -255,14 +255,14 @@ public sealed class ImportTests : IAsyncLifetime
 
         Assert.Equal(ExitCodes.Rejected, await stopped.RunAsync("import", "-", "--last-wins"));
         Assert.Contains(
-            "The row 'big' on line 101 was not written, so the import stopped; 100 rows were written.",
+            "The row 'big' on line 101 was not written, so the import stopped; 50 rows were written.",
             stopped.Error,
             StringComparison.Ordinal
         );
 
         Assert.Equal(ExitCodes.Rejected, await whole.RunAsync("import", "-", "--skip-refused", "--last-wins"));
         Assert.Contains("The row 'big' on line 101 is left out", whole.Error, StringComparison.Ordinal);
-        Assert.Equal("100 rows written, 1 refused, 50 written over an earlier row of the file", whole.Out.Trim());
+        Assert.Equal("50 rows written, 1 refused, 50 replaced by a later row", whole.Out.Trim());
         Assert.All(Rows().Split(' '), row => Assert.EndsWith("=v1", row, StringComparison.Ordinal));
     }
 

@@ -26,13 +26,13 @@ public sealed class LateImportTests
     }
 
     [Fact]
-    public async Task Row_that_is_only_at_its_home_counts_and_the_import_goes_on()
+    public async Task Row_that_is_only_at_its_home_counts_as_written()
     {
-        await using var node = await StartAsync((504, AtHome("false")), (201, Written));
-        var prompt = new Prompt { Endpoints = node.Url, Input = Input + Input };
+        await using var node = await StartAsync((504, AtHome("false")));
+        var prompt = new Prompt { Endpoints = node.Url, Input = Input };
 
-        Assert.Equal(ExitCodes.NotOnEveryDisk, await prompt.RunAsync("import", "-", "--table", "t", "--last-wins"));
-        Assert.StartsWith("2 rows written", prompt.Out, StringComparison.Ordinal);
+        Assert.Equal(ExitCodes.NotOnEveryDisk, await prompt.RunAsync("import", "-", "--table", "t"));
+        Assert.Equal("1 rows written", prompt.Out.Trim());
         Assert.DoesNotContain("not written", prompt.Error, StringComparison.Ordinal);
     }
 

@@ -8,36 +8,41 @@ namespace RaftCluster.Cli;
 /// Holds a file's rows between its check and its writes. So each row is converted once, and exactly the checked rows
 /// are written. It also notices repeated keys.
 /// </summary>
-internal sealed class CheckedRows : IDisposable
+internal sealed class CheckedRows(bool lastWins) : IDisposable
 {
     private readonly Spool _spool = new();
+    private readonly HashSet<long> _replaced = [];
 
-    // The first line of each key, by its hash. It is null while the keys ascend, as those of an export do.
-    private Dictionary<UInt128, long>? _lines;
+    // The row of each key, by its hash. It is null while the keys ascend, as those of an export do.
+    private Dictionary<UInt128, (long Index, long Line)>? _keys;
     private string _lastKey = "";
 
     internal long Count { get; private set; }
 
-    /// <summary>Remembers the key of a row that is about to be added. Returns the line of an earlier row with it.</summary>
+    /// <summary>The number of rows that a later one with the same key has replaced.</summary>
+    internal long Replaced => _replaced.Count;
+
+    /// <summary>Remembers the key of the next row. Returns the line of an earlier row that keeps this key.</summary>
     internal long? FindEarlier(ImportedRow row)
     {
-        if (_lines is null)
+        if (_keys is null && string.CompareOrdinal(_lastKey, row.Key) < 0)
         {
-            if (string.CompareOrdinal(_lastKey, row.Key) < 0)
-            {
-                _lastKey = row.Key;
-                return null;
-            }
-
-            _lines = [];
-            foreach (var earlier in Read().Where(static each => each.Error is null))
-            {
-                _lines[HashOf(earlier.Key)] = earlier.Line;
-            }
+            _lastKey = row.Key;
+            return null;
         }
 
+        _keys ??= Read()
+            .Select(static (each, at) => (Row: each, At: (long)at))
+            .Where(static each => each.Row.Error is null)
+            .ToDictionary(static each => HashOf(each.Row.Key), static each => (each.At, each.Row.Line));
         var hash = HashOf(row.Key);
-        return _lines.TryAdd(hash, row.Line) ? null : _lines[hash];
+        if (_keys.TryGetValue(hash, out var earlier) && !(lastWins && _replaced.Add(earlier.Index)))
+        {
+            return earlier.Line;
+        }
+
+        _keys[hash] = (Count, row.Line);
+        return null;
     }
 
     internal void Add(ImportedRow row)
@@ -54,7 +59,6 @@ internal sealed class CheckedRows : IDisposable
         writer.Write(row.IsLeased);
         writer.Write(row.IsListed);
         writer.Write(row.HasExportedKey);
-        writer.Write(row.RepeatsKey);
         Count++;
 
         void WriteBytes(ReadOnlySpan<byte> bytes)
@@ -73,14 +77,17 @@ internal sealed class CheckedRows : IDisposable
         }
     }
 
-    /// <summary>Reads the rows in order, with what their writes need. More can be added after the last is read.</summary>
+    /// <summary>Reads the rows in order, with what their writes need. Adding may go on after the last.</summary>
     internal IEnumerable<ImportedRow> Read()
     {
         _spool.Stream.Position = 0;
         using var reader = new BinaryReader(_spool.Stream, Encoding.UTF8, leaveOpen: true);
         for (var at = 0L; at < Count; at++)
         {
-            yield return ReadRow(reader);
+            if (ReadRow(reader) is var row && !_replaced.Contains(at))
+            {
+                yield return row;
+            }
         }
     }
 
@@ -100,7 +107,6 @@ internal sealed class CheckedRows : IDisposable
             IsLeased = reader.ReadBoolean(),
             IsListed = reader.ReadBoolean(),
             HasExportedKey = reader.ReadBoolean(),
-            RepeatsKey = reader.ReadBoolean(),
         };
 
     private static UInt128 HashOf(string key) =>

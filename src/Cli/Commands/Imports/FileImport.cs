@@ -14,9 +14,6 @@ internal sealed class FileImport(
     CsvOptions options
 )
 {
-    /// <summary>The number of concurrent writes, which the client batches into shared requests.</summary>
-    private const int Concurrency = 512;
-
     // The table as it was before the import; null if it is missing, or is kv.
     private TableDefinition? _existing;
     private bool _hasListedRows;
@@ -96,7 +93,7 @@ internal sealed class FileImport(
     private Task<TableDefinition?> FindTableAsync() =>
         client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation);
 
-    /// <summary>Whether the import could overwrite existing rows, which would lose the columns that the file lacks.</summary>
+    /// <summary>Whether the import could overwrite rows, which would lose the columns that the file lacks.</summary>
     private async Task<bool> MayLoseValuesAsync()
     {
         if (_existing is null || plan.KeepsExisting || options.Replaces)
@@ -122,7 +119,7 @@ internal sealed class FileImport(
         string? whyNoColumns
     )
     {
-        using var rows = new CheckedRows();
+        using var rows = new CheckedRows(options.LastWins);
         var reader = await ReadAsync(text => CheckAsync(readerOf(text), rows));
         if (Creates)
         {
@@ -137,7 +134,7 @@ internal sealed class FileImport(
         }
 
         var run = new ImportRun(context, client, plan with { Batches = plan.Batches || _hasListedRows }, rows);
-        return await run.WriteAsync(reader, Concurrency);
+        return await run.WriteAsync(reader);
     }
 
     private async Task<IImportReader> CheckAsync(IImportReader reader, CheckedRows rows)
@@ -147,7 +144,14 @@ internal sealed class FileImport(
             if (plan.Matches(row))
             {
                 _hasListedRows |= row.IsListed;
-                rows.Add(plan.LeavesOut(row) ? row : Checked(row, options.Generated is null ? rows : null));
+                rows.Add(
+                    plan.LeavesOut(row)
+                        ? row with
+                        {
+                            Error = "it had a lease",
+                        }
+                        : Checked(row, options.Generated is null ? rows : null)
+                );
             }
         }
 
@@ -163,11 +167,6 @@ internal sealed class FileImport(
         var error = plan.Validate(row);
         if (error is null && earlier?.FindEarlier(row) is { } line)
         {
-            if (options.LastWins)
-            {
-                return row with { RepeatsKey = true };
-            }
-
             error =
                 $"a row on line {line} has the same key: --last-wins keeps the last row of each key, and --key a,b "
                 + "makes a key of several columns";

@@ -1,6 +1,4 @@
-using System.Collections.Concurrent;
 using System.Globalization;
-using System.Runtime.CompilerServices;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -16,6 +14,8 @@ internal sealed class ImportRun(
     CheckedRows checkedRows
 )
 {
+    /// <summary>The number of concurrent writes, which the client gathers into shared requests.</summary>
+    private const int Concurrency = 512;
     private const int BatchRows = 1_000;
     private const int BatchBytes = 512 << 10;
 
@@ -24,15 +24,11 @@ internal sealed class ImportRun(
     private readonly ProgressLine _progress = new(context.Terminal);
     private readonly RowImport _writer = new(context, client, plan);
 
-    // With --last-wins, the later of two rows with the same key waits until the earlier one is written.
-    private readonly ConcurrentDictionary<string, Task> _inFlight = new(StringComparer.Ordinal);
-
     // Counts of rows. The expiring ones were written with a TTL, the expired ones were skipped because too little of it
     // was left, and the unknown ones may have been written.
     private long _tried;
     private long _written;
     private long _replaced;
-    private long _repeated;
     private long _alreadyExisting;
     private long _skippedLeased;
     private long _expiring;
@@ -45,17 +41,12 @@ internal sealed class ImportRun(
     private volatile FatalFailure? _fatal;
 
     /// <summary>Writes the rows and prints a summary.</summary>
-    internal async Task<int> WriteAsync(IImportReader reader, int concurrency)
+    internal async Task<int> WriteAsync(IImportReader reader)
     {
         Exception? broken = null;
         try
         {
-            // After a failure, writes in flight run to completion so that they are counted.
-            await Parallel.ForEachAsync(
-                RowsToWrite(),
-                new ParallelOptions { MaxDegreeOfParallelism = concurrency, CancellationToken = context.Cancellation },
-                async (write, _) => await WriteAsync(write)
-            );
+            await (plan.Batches ? WriteBatchesAsync() : WriteSinglyAsync(ValidRows()));
         }
         catch (Exception failed) when (failed is IOException or OperationCanceledException)
         {
@@ -86,96 +77,51 @@ internal sealed class ImportRun(
         };
     }
 
-    /// <summary>Yields the rows to write one by one, each once no other write of its key is in flight.</summary>
-    private async IAsyncEnumerable<PendingWrite> RowsToWrite(
-        [EnumeratorCancellation] CancellationToken cancellation = default
-    )
+    private IEnumerable<ImportedRow> ValidRows()
     {
-        var rows = ValidRows(cancellation);
-        await foreach (var row in plan.Batches ? WriteBatchesAndYieldRejected(rows) : rows)
+        foreach (var row in checkedRows.Read().TakeWhile(_ => _fatal is null))
         {
-            var key = plan.KeyOf(row);
-            if (_inFlight.TryGetValue(key, out var earlier))
-            {
-                await earlier;
-            }
-
-            var writing = new PendingWrite(
-                row,
-                key,
-                new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
-            );
-            _inFlight[key] = writing.End.Task;
-            yield return writing;
-        }
-    }
-
-    private async IAsyncEnumerable<ImportedRow> ValidRows([EnumeratorCancellation] CancellationToken cancellation)
-    {
-        foreach (var row in checkedRows.Read())
-        {
-            cancellation.ThrowIfCancellationRequested();
-            if (_fatal is not null)
-            {
-                yield break;
-            }
-
             if (plan.LeavesOut(row))
             {
                 _skippedLeased++;
-                continue;
             }
-
-            if (plan.TimeToLiveOf(row) < _minTtl)
+            else if (plan.TimeToLiveOf(row) < _minTtl)
             {
                 _expired++;
-                continue;
             }
-
-            if (row.Error is { } error)
+            else if (row.Error is { } error)
             {
-                await RejectAsync(row, new InvalidDataException(error));
-                continue;
+                Reject(row, new InvalidDataException(error));
             }
-
-            yield return row;
-        }
-    }
-
-    /// <summary>
-    /// Writes rows in transactions of up to <see cref="BatchRows"/>. If a transaction is rejected, this yields its
-    /// rows, so that the caller writes them one by one and finds the row that was the cause.
-    /// </summary>
-    private async IAsyncEnumerable<ImportedRow> WriteBatchesAndYieldRejected(IAsyncEnumerable<ImportedRow> rows)
-    {
-        await using var next = rows.GetAsyncEnumerator();
-        var hasMore = true;
-        for (var batch = await ReadBatchAsync(); batch.Count > 0; )
-        {
-            await Task.WhenAll(_inFlight.Values);
-            var writing = _fatal is null ? TryWriteBatchAsync(batch) : Task.FromResult(true);
-
-            // The next batch is read while the cluster writes. If that fails, this batch is still counted.
-            var reading = ReadBatchAsync();
-            await ((Task)reading).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            foreach (var row in await writing ? [] : batch)
+            else
             {
                 yield return row;
             }
-
-            batch = await reading;
         }
+    }
 
-        async Task<List<ImportedRow>> ReadBatchAsync()
+    /// <summary>The rows of a rejected transaction are written one by one, which finds the cause.</summary>
+    private async Task WriteBatchesAsync()
+    {
+        using var rows = ValidRows().GetEnumerator();
+        while (true)
         {
-            var (read, bytes) = (new List<ImportedRow>(), 0);
-            while (hasMore && read.Count < BatchRows && bytes < BatchBytes && (hasMore = await next.MoveNextAsync()))
+            var (batch, bytes) = (new List<ImportedRow>(), 0);
+            while (batch.Count < BatchRows && bytes < BatchBytes && rows.MoveNext())
             {
-                read.Add(next.Current);
-                bytes += next.Current.Key.Length + next.Current.Value.Length;
+                batch.Add(rows.Current);
+                bytes += rows.Current.Key.Length + rows.Current.Value.Length;
             }
 
-            return read;
+            if (batch.Count == 0)
+            {
+                return;
+            }
+
+            if (!await TryWriteBatchAsync(batch))
+            {
+                await WriteSinglyAsync(batch);
+            }
         }
     }
 
@@ -211,41 +157,33 @@ internal sealed class ImportRun(
 
         _tried += batch.Count;
         _written += batch.Count;
-        _repeated += batch.Count(static row => row.RepeatsKey);
         _expiring += batch.Count(row => plan.TimeToLiveOf(row) is not null);
         _progress.Show(Progress);
         return true;
     }
 
-    private async ValueTask WriteAsync(PendingWrite write)
-    {
-        try
-        {
-            if (_fatal is null)
+    // After a failure, writes in flight run to completion so that they are counted.
+    private Task WriteSinglyAsync(IEnumerable<ImportedRow> rows) =>
+        Parallel.ForEachAsync(
+            rows.TakeWhile(_ => _fatal is null),
+            new ParallelOptions { MaxDegreeOfParallelism = Concurrency, CancellationToken = context.Cancellation },
+            async (row, _) =>
             {
-                await WriteAndCountAsync(write);
-                _ = Interlocked.Increment(ref _tried);
+                await WriteAndCountAsync(row);
+                Interlocked.Increment(ref _tried);
+                _progress.Show(Progress);
             }
-        }
-        finally
-        {
-            _ = _inFlight.TryRemove(write.Key, out _);
-            write.End.SetResult();
-        }
-
-        _progress.Show(Progress);
-    }
+        );
 
     private FormattableString Progress(double seconds) =>
-        $"{_tried:N0} of {checkedRows.Count:N0} rows, {_tried / seconds:N0}/s";
+        $"{_tried:N0} of {checkedRows.Count - checkedRows.Replaced:N0} rows, {_tried / seconds:N0}/s";
 
-    private async Task WriteAndCountAsync(PendingWrite write)
+    private async Task WriteAndCountAsync(ImportedRow row)
     {
-        var row = write.Row;
         var left = plan.TimeToLiveOf(row);
         try
         {
-            var result = await _writer.PutAsync(write.Key, row, () => _fatal is not null);
+            var result = await _writer.PutAsync(plan.KeyOf(row), row, () => _fatal is not null);
             if (result is PutResult.Refused)
             {
                 // The only condition of an import is that of --keep-existing, so the row exists.
@@ -254,7 +192,6 @@ internal sealed class ImportRun(
             else
             {
                 _ = Interlocked.Increment(ref _written);
-                _ = Interlocked.Add(ref _repeated, row.RepeatsKey ? 1 : 0);
                 _ = Interlocked.Add(ref _replaced, result is PutResult.Written { Version: > 1 } ? 1 : 0);
             }
 
@@ -270,7 +207,7 @@ internal sealed class ImportRun(
         }
         catch (Exception rejected) when (IsRowError(rejected))
         {
-            await RejectAsync(row, rejected);
+            Reject(row, rejected);
         }
         catch (Exception failed) when (failed is RaftClusterException or OperationCanceledException)
         {
@@ -299,7 +236,7 @@ internal sealed class ImportRun(
             _ => false,
         };
 
-    private async Task RejectAsync(ImportedRow row, Exception why)
+    private void Reject(ImportedRow row, Exception why)
     {
         if (!plan.SkipsRejected)
         {
@@ -308,9 +245,7 @@ internal sealed class ImportRun(
         }
 
         _ = Interlocked.Increment(ref _rejected);
-        await context.Terminal.Error.WriteLineAsync(
-            $"{DescribeRow(row)} is left out: {RowText.Printable(why.Message)}"
-        );
+        context.Terminal.Error.WriteLine($"{DescribeRow(row)} is left out: {RowText.Printable(why.Message)}");
     }
 
     private string DescribeStop(Exception failure)
@@ -367,7 +302,7 @@ internal sealed class ImportRun(
                 More: reader.HasMore ? true : null,
                 Expiring: _expiring > 0 ? _expiring : null,
                 Expired: _expired > 0 ? _expired : null,
-                Repeated: _repeated > 0 ? _repeated : null
+                Repeated: checkedRows.Replaced > 0 ? checkedRows.Replaced : null
             );
             await context.PrintJsonAsync(line, CliJson.Default.ImportLine);
             return;
@@ -393,7 +328,7 @@ internal sealed class ImportRun(
                 + (plan.KeepsExisting ? $", {_alreadyExisting} were there already" : "")
                 + (_skippedLeased > 0 ? $", {_skippedLeased} with a lease left out (--with-leased includes them)" : "")
                 + (_rejected > 0 ? $", {_rejected} refused" : "")
-                + (_repeated > 0 ? $", {_repeated} written over an earlier row of the file" : "")
+                + (checkedRows.Replaced > 0 ? $", {checkedRows.Replaced} replaced by a later row" : "")
         );
     }
 
@@ -410,7 +345,4 @@ internal sealed class ImportRun(
         };
 
     private sealed record FatalFailure(ImportedRow Row, Exception Failure);
-
-    /// <summary>A row to write under a key. <c>End</c> completes when its write is over, whatever the result.</summary>
-    private readonly record struct PendingWrite(ImportedRow Row, string Key, TaskCompletionSource End);
 }

@@ -29,9 +29,6 @@ internal sealed record ImportedRow(long Line, string Key, ReadOnlyMemory<byte> V
     /// <summary>Whether the row belongs to a table with columns rather than to kv.</summary>
     internal bool IsObject { get; init; }
 
-    /// <summary>Whether an earlier row of the same file has its key.</summary>
-    internal bool RepeatsKey { get; init; }
-
     /// <summary>Why the row can't be written; null if it is valid.</summary>
     internal string? Error { get; init; }
 }

@@ -91,11 +91,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
 
         var result = await transaction.CommitAsync(cancellation: context.Cancellation);
 
-        // A row has replaced another unless it has created its key. The puts of a key that this transaction has created
-        // all have version 1, so count each such key once.
-        return result.Succeeded
-            ? rows.Count - rows.Where((_, at) => result.Of(puts[at]).Version <= 1).DistinctBy(plan.KeyOf).Count()
-            : null;
+        return result.Succeeded ? puts.Count(put => result.Of(put).Version > 1) : null;
     }
 
     private static string? HomeOf(string key, IReadOnlyDictionary<string, string> homes) =>

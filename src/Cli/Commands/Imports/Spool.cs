@@ -9,7 +9,7 @@ internal sealed class Spool : IDisposable
 
     internal Stream Stream { get; private set; } = new MemoryStream();
 
-    /// <summary>Returns the stream to append to, which is another one once the bytes have outgrown the memory.</summary>
+    /// <summary>Returns the stream to append to, which changes once the bytes outgrow the memory.</summary>
     internal Stream ForWriting()
     {
         if (Stream is MemoryStream { Length: > MaxInMemory } memory)

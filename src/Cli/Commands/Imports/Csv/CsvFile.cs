@@ -173,7 +173,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
         return true;
     }
 
-    /// <summary>Rejects a quoted cell whose lines are complete rows, as in a file that does not quote its cells.</summary>
+    /// <summary>Rejects a quoted cell whose lines are complete rows, as in a file that quotes no cells.</summary>
     private void CheckQuotes(SepReader.Row row)
     {
         // Prose has commas and semicolons, so a few of its lines may have the right number by chance.
@@ -224,7 +224,8 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
     }
 
     [GeneratedRegex(
-        @"^\s*(?=[^a-z])(?i:(grand |sub-?)?total[set]?|totaal|sum|summ[ae]|gesamt(summe|ergebnis)?|итого|合計|合计)[\s:]*\z",
+        @"^\s*(?=[^a-z])(?i:(grand |sub-?)?total[set]?|totaal|sum|summ[ae]"
+            + @"|gesamt(summe|ergebnis)?|итого|合計|合计)[\s:]*\z",
         RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture
     )]
     private static partial Regex Total();

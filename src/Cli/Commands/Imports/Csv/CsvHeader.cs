@@ -10,7 +10,7 @@ internal sealed partial class CsvHeader
 {
     private const int MaxNameBytes = 128;
 
-    /// <exception cref="InvalidDataException">The line can't be read, or lacks a column that an option names.</exception>
+    /// <exception cref="InvalidDataException">It can't be read, or lacks a column that an option names.</exception>
     internal CsvHeader(CsvLine line, string? key, CsvOptions options)
     {
         Line = line;
@@ -33,7 +33,7 @@ internal sealed partial class CsvHeader
 
     internal CsvLine Line { get; }
 
-    /// <summary>A name for each cell. A repeated heading is numbered, and a missing one is named by its place.</summary>
+    /// <summary>A name for each cell. A repeated heading is numbered, and a missing one has its place.</summary>
     internal string[] Names { get; }
 
     internal int[] Keys { get; }
@@ -49,7 +49,7 @@ internal sealed partial class CsvHeader
             ? exact
             : Array.FindIndex(names, each => each.Trim().Equals(name.Trim(), StringComparison.OrdinalIgnoreCase));
 
-    /// <summary>Makes a heading a valid name of a column, which is short and has no colon or control character.</summary>
+    /// <summary>Makes a heading a valid name of a column: short, and without a colon or control character.</summary>
     internal static string NameOf(string heading, int maxBytes = MaxNameBytes)
     {
         var name = (heading.Any(char.IsControl) ? Controls().Replace(heading, " ").Trim() : heading).Replace(':', '_');

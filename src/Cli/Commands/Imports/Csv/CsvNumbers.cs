@@ -71,8 +71,8 @@ internal sealed partial class CsvNumbers(char separator, DecimalMark? mark, bool
         }
 
         var whole = string.Concat(read["whole"].Value.Where(char.IsAsciiDigit)).TrimStart('0');
-        number =
-            $"{(parts["minus"].Success ? "-" : "")}{(whole.Length > 0 ? whole : "0")}{read["fraction"]}{parts["power"]}";
+        var sign = parts["minus"].Success ? "-" : "";
+        number = $"{sign}{(whole.Length > 0 ? whole : "0")}{read["fraction"]}{parts["power"]}";
         return CheckUnit(parts["unit"].Value, number);
     }
 

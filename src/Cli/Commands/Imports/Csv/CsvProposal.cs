@@ -196,7 +196,7 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
         return _column.ColumnOf(kind, rows);
     }
 
-    /// <summary>The column's decimal mark, given those that the file's numbers show; null if it stays in doubt.</summary>
+    /// <summary>The column's decimal mark, given those that the file shows; null if it stays in doubt.</summary>
     private DecimalMark? MarkAmong(DecimalMark[] shown)
     {
         // Groups of three digits alone may be lists or article numbers, and so may 91,267 beside 40760.
@@ -231,8 +231,8 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
 
     /// <summary>Matches a name such as <c>date</c>, <c>start_date</c>, <c>paidAt</c> or <c>Lieferdatum</c>.</summary>
     [GeneratedRegex(
-        @"(?i:^date[ _]of|((?<![a-z])((start|end|due|birth)?date|day|datetime|timestamp|born|dob|created|updated|joined)"
-            + @"|datum|dato|fecha|birthday|[ _](at|on))\z)|[a-z](Date|At)\z",
+        @"(?i:^date[ _]of|((?<![a-z])((start|end|due|birth)?date|day|datetime|timestamp|born|dob"
+            + @"|created|updated|joined)|datum|dato|fecha|birthday|[ _](at|on))\z)|[a-z](Date|At)\z",
         RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture
     )]
     private static partial Regex DateName();

@@ -86,7 +86,7 @@ internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions o
         + (table.Leaderless is null ? "--keep-existing writes only new rows, and " : "")
         + "--replace resets those columns";
 
-    /// <summary>Rejects a cell that has neither a heading nor a column, except the row numbers of pandas and R.</summary>
+    /// <summary>Rejects a cell without a heading or a column, except the row numbers of pandas and R.</summary>
     private static string? CheckUnnamed(string?[] cells, List<int> unnamed)
     {
         foreach (var at in unnamed)
@@ -94,7 +94,7 @@ internal sealed class CsvReader(Stream text, TableDefinition table, CsvOptions o
             if (cells[at] is { } cell && !string.IsNullOrWhiteSpace(cell) && !(at == 0 && cell.All(char.IsAsciiDigit)))
             {
                 return $"its cell {at + 1}, {CsvFile.Show(cell)}, has no heading, and the table has no column "
-                    + $"column_{at + 1}: --key '#{at + 1}' makes it the key, and --skip-column '#{at + 1}' leaves it out";
+                    + $"column_{at + 1}: --key '#{at + 1}' makes it the key; --skip-column '#{at + 1}' drops it";
             }
         }
 

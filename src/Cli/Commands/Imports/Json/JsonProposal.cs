@@ -80,7 +80,7 @@ internal sealed class JsonProposal(CsvOptions options)
             };
     }
 
-    /// <summary>A field of the rows. In an export, text was text: only the stored form of a time shows a time.</summary>
+    /// <summary>A field of the rows. In an export, only the stored form of a time shows a time.</summary>
     private sealed class Field(string name, bool isExport)
     {
         private readonly ColumnProposal _column = new(name);
