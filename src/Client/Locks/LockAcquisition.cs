@@ -51,6 +51,19 @@ internal sealed class LockAcquisition(
 
     internal async Task<Result> RunAsync(CancellationToken cancellation)
     {
+        try
+        {
+            return await WaitAsync(cancellation);
+        }
+        catch (OutcomeUnknownException interrupted) when (CallOwner.IsSignOut(interrupted))
+        {
+            // The caller gets no lock either way, and must not take this for a reason to try again as the next user.
+            throw CallOwner.SignOutException();
+        }
+    }
+
+    private async Task<Result> WaitAsync(CancellationToken cancellation)
+    {
         var started = dispatcher.Time.GetTimestamp();
         for (var first = true; ; first = false)
         {
@@ -60,6 +73,8 @@ internal sealed class LockAcquisition(
                 // If the grant's lease has ended already, the lock is lost again, and the loop requests it once more.
                 if (await ConfirmAsync(granted, cancellation) is { } confirmed)
                 {
+                    // The user may have changed during the wait. The next one can't release the lock, so it expires.
+                    await dispatcher.ThrowIfSignedOutAsync(cancellation);
                     return confirmed;
                 }
             }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
@@ -11,10 +12,11 @@ namespace RaftCluster.Client;
 internal static class DroppedFields
 {
     private static readonly ConditionalWeakTable<JsonTypeInfo, StrongBox<bool>> _mayLeaveUnread = [];
+    private static readonly ConditionalWeakTable<PropertyInfo, StrongBox<bool>> _returnsField = [];
 
     /// <summary>False for most types, whose reads then need no <see cref="FindUnread"/>.</summary>
     internal static bool MayLeaveUnread(JsonTypeInfo type) =>
-        _mayLeaveUnread.GetValue(type, static root => new(HasUnreadable(new(root), []))).Value;
+        _mayLeaveUnread.GetValue(type, static root => new(new JsonShape(root).Reaches(HasUnreadable))).Value;
 
     /// <summary>The path of a value that is lost if <c>typed</c> replaces <c>stored</c>; null for none.</summary>
     internal static string? FindErased(JsonNode? stored, JsonNode? typed, JsonShape shape) =>
@@ -24,62 +26,58 @@ internal static class DroppedFields
     /// The path of a value that the type has a property for, but has not read; null for none. A computed property also
     /// differs from its stored value once a patch has changed its inputs, and that is no loss.
     /// </summary>
-    /// <remarks>
-    /// A constructor may compute a read-only property from its arguments too. Unless the row is to be changed, such a
-    /// property counts only if it was left blank.
-    /// </remarks>
-    internal static string? FindUnread(JsonNode? stored, JsonNode? typed, JsonShape shape, bool isToBeChanged) =>
+    internal static string? FindUnread(JsonNode? stored, JsonNode? typed, JsonShape shape) =>
         Find(stored, typed, shape)
-            .FirstOrDefault(one =>
+            .FirstOrDefault(static one =>
                 one.Unread is { } property
-                && (
-                    IsBlank(one.Read) && !IsBlank(one.Stored)
-                        ? HoldsData(property) || one.Stored is not JsonValue
-                        : HoldsData(property) && (isToBeChanged || !one.HasArguments)
-                )
+                && (HoldsData(property) || (one.Stored is not JsonValue && IsBlank(one.Read) && !IsBlank(one.Stored)))
             )
             ?.Path;
 
-    private static bool HasUnreadable(JsonShape shape, HashSet<Type> seen)
-    {
-        if (shape.Type is not { } type || !seen.Add(type.Type))
-        {
-            return false;
-        }
-
-        var written = type.Properties.Where(static one => one is { Get: not null, CustomConverter: null });
-        List<Type?> parts = [type.ElementType, .. written.Select(static one => one.PropertyType)];
-        if (type.PolymorphismOptions is { } hierarchy)
-        {
-            parts.AddRange(hierarchy.DerivedTypes.Select(static one => one.DerivedType));
-        }
-
-        if (type is { Kind: JsonTypeInfoKind.Union, UnionCases: { } cases })
-        {
-            parts.AddRange(cases.Select(static one => one.CaseType));
-        }
-
-        // A context can't fill the private list or object that a getter returns.
-        return type.Properties.Any(one =>
-                one is { Get: not null, Set: null, AssociatedParameter: null }
-                && (
-                    HoldsData(one)
-                    || (
-                        type.Options.TypeInfoResolver is JsonSerializerContext
-                        && shape.Of(one.PropertyType).Type is { Kind: not JsonTypeInfoKind.None }
-                    )
+    // A context can't fill the private list or object that a getter copies.
+    private static bool HasUnreadable(JsonTypeInfo type) =>
+        type.Properties.Any(one =>
+            one is { Get: not null, Set: null, AssociatedParameter: null }
+            && (
+                HoldsData(one)
+                || (
+                    type.Options.TypeInfoResolver is JsonSerializerContext
+                    && new JsonShape(type).Of(one.PropertyType).Type is { Kind: not JsonTypeInfoKind.None }
                 )
-            ) || parts.Exists(part => HasUnreadable(shape.Of(part), seen));
-    }
+            )
+        );
 
     private static bool HoldsData(JsonPropertyInfo property) =>
         property.AttributeProvider switch
         {
-            PropertyInfo { SetMethod: null, GetMethod: { } getter } => getter.IsDefined(
+            PropertyInfo { SetMethod: null, GetMethod: { } getter } getOnly => getter.IsDefined(
                 typeof(CompilerGeneratedAttribute)
-            ),
+            ) || _returnsField.GetValue(getOnly, static one => new(ReturnsField(one))).Value,
             var member => member is not null,
         };
+
+    [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "A getter that is kept keeps its field.")]
+    [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Without the getter's IL, it gets no further.")]
+    private static bool ReturnsField(PropertyInfo property)
+    {
+        try
+        {
+            return BackingFields.Of(property) is not null;
+        }
+        catch (NotSupportedException)
+        {
+            // Native AOT has no IL, so there the getter looks computed.
+            return false;
+        }
+    }
+
+    private static bool MayBePopulated(JsonPropertyInfo property, JsonShape owner) =>
+        (
+            property.ObjectCreationHandling
+            ?? owner.Type?.PreferredPropertyObjectCreationHandling
+            ?? owner.Of(property.DeclaringType).Type?.PreferredPropertyObjectCreationHandling
+            ?? property.Options.PreferredObjectCreationHandling
+        ) is JsonObjectCreationHandling.Populate;
 
     private static bool IsBlank(JsonNode? value) =>
         value?.ToJsonString() is null or "false" or "0" or "\"\"" or "[]" or "{}";
@@ -102,9 +100,25 @@ internal static class DroppedFields
     private static IEnumerable<Dropped> FindInObject(JsonObject stored, JsonObject typed, JsonShape shape)
     {
         JsonObject? withDefaults = null;
-        foreach (var (name, value) in stored.Where(static one => one.Value is not null))
+        foreach (var (name, value) in stored)
         {
             var (property, known) = (shape.Property(stored, name), typed);
+            if (value is null)
+            {
+                // A declared column is null until it is set, so a null is a value only where the type allows one.
+                if (
+                    property is { Set: null, AssociatedParameter: null, IsGetNullable: true }
+                    && typed[property.Name] is JsonValue initial
+                    && HoldsData(property)
+                    && !ReadBack.IsOnlyWritten(property)
+                )
+                {
+                    yield return new($"{stored.GetPath()}.{name}", Stored: null, property, initial);
+                }
+
+                continue;
+            }
+
             if (property is not null && shape.NameIn(typed, name) is null)
             {
                 withDefaults ??= TypedJson.Rewrite(stored, TypedJson.Explicit(shape.Type!)) as JsonObject ?? typed;
@@ -113,19 +127,20 @@ internal static class DroppedFields
 
             if (shape.NameIn(known, name) is not { } knownName)
             {
-                yield return new(value!, Unread: null, Read: null, HasArguments: false);
+                yield return new(value.GetPath(), value, Unread: null, Read: null);
             }
             else if (
                 property is { Set: null, AssociatedParameter: null }
                 && !JsonNode.DeepEquals(shape.Field(stored, name).Normalize(value), known[knownName])
                 && !ReadBack.IsOnlyWritten(property)
-                && JsonNode.DeepEquals(ReadWithout(name)?[knownName], typed[knownName])
+                && (
+                    value is JsonValue
+                    || !MayBePopulated(property, shape)
+                    || JsonNode.DeepEquals(ReadWithout(name)?[knownName], typed[knownName])
+                )
             )
             {
-                var hasArguments = shape.Type!.Properties.Any(static one =>
-                    one.AssociatedParameter is { IsMemberInitializer: false }
-                );
-                yield return new(value!, property, known[knownName], hasArguments);
+                yield return new(value.GetPath(), value, property, known[knownName]);
             }
             else
             {
@@ -146,12 +161,9 @@ internal static class DroppedFields
     }
 
     /// <summary>A value that the type would not write again.</summary>
+    /// <param name="Path">Its place in the row.</param>
     /// <param name="Stored">The stored value.</param>
     /// <param name="Unread">Its property, which has no setter; null if the type does not write the field.</param>
     /// <param name="Read">The value that this property has instead.</param>
-    /// <param name="HasArguments">Whether a read passes other fields to the constructor of its object.</param>
-    private sealed record Dropped(JsonNode Stored, JsonPropertyInfo? Unread, JsonNode? Read, bool HasArguments)
-    {
-        internal string Path => Stored.GetPath();
-    }
+    private sealed record Dropped(string Path, JsonNode? Stored, JsonPropertyInfo? Unread, JsonNode? Read);
 }

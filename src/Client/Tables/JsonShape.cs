@@ -69,4 +69,29 @@ internal readonly record struct JsonShape(JsonTypeInfo? Type)
     /// <summary>A stored value as the type writes it after reading it.</summary>
     internal JsonNode? Normalize(JsonNode? stored) =>
         Type is null || stored is null ? stored : TypedJson.Rewrite(stored, Type) ?? stored;
+
+    /// <summary>Whether this type, or one that its values may contain, meets a condition.</summary>
+    internal bool Reaches(Func<JsonTypeInfo, bool> condition) => Reaches(condition, []);
+
+    private bool Reaches(Func<JsonTypeInfo, bool> condition, HashSet<Type> seen)
+    {
+        if (Type is not { } type || !seen.Add(type.Type))
+        {
+            return false;
+        }
+
+        var written = type.Properties.Where(static one => one is { Get: not null, CustomConverter: null });
+        List<Type?> parts = [type.ElementType, .. written.Select(static one => one.PropertyType)];
+        if (type.PolymorphismOptions is { } hierarchy)
+        {
+            parts.AddRange(hierarchy.DerivedTypes.Select(static one => one.DerivedType));
+        }
+
+        if (type is { Kind: JsonTypeInfoKind.Union, UnionCases: { } cases })
+        {
+            parts.AddRange(cases.Select(static one => one.CaseType));
+        }
+
+        return condition(type) || parts.Select(Of).Any(part => part.Reaches(condition, seen));
+    }
 }

@@ -15,7 +15,7 @@ internal sealed class RowMapper<T>
     internal RowMapper(JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(type);
-        _type = type;
+        _type = TypedJson.WithFields(type);
     }
 
     internal JsonShape Shape => new(_type);
@@ -30,7 +30,7 @@ internal sealed class RowMapper<T>
             Spelling.Check(json, _type);
             if (DroppedFields.MayLeaveUnread(_type))
             {
-                RejectUnread(JsonNode.Parse(json), TypedJson.Node(value, _type), isToBeChanged: false);
+                RejectUnread(JsonNode.Parse(json), TypedJson.Node(value, _type));
             }
 
             return (T)value;
@@ -63,16 +63,13 @@ internal sealed class RowMapper<T>
         // The change may modify the value in place, so serialize it first.
         var value = Read(json, key);
         var (stored, before) = (JsonNode.Parse(json)!.AsObject(), Columns(value));
-        RejectUnread(stored, before, isToBeChanged: true);
+        RejectUnread(stored, before);
         return new(value, stored, before);
     }
 
     /// <summary>A value as the caller's serializer writes it.</summary>
     internal JsonObject Columns(T value) =>
-        TypedJson.Node(value, _type) as JsonObject
-        ?? throw new JsonException(
-            "A row must be a JSON object. For an update that writes nothing, use TryUpdateAsync."
-        );
+        TypedJson.Node(value, _type) as JsonObject ?? throw new JsonException("A row must be a JSON object.");
 
     /// <summary>The changes of a patch, as the body of its request.</summary>
     internal byte[] Patch(Action<PatchBuilder<T>> changes) =>
@@ -158,9 +155,9 @@ internal sealed class RowMapper<T>
                 + "and Set."
         );
 
-    private void RejectUnread(JsonNode? stored, JsonNode? typed, bool isToBeChanged)
+    private void RejectUnread(JsonNode? stored, JsonNode? typed)
     {
-        if (DroppedFields.FindUnread(stored, typed, Shape, isToBeChanged) is { } path)
+        if (DroppedFields.FindUnread(stored, typed, Shape) is { } path)
         {
             throw ReadBack.Unreadable(typeof(T), path);
         }

@@ -1,3 +1,4 @@
+using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
@@ -16,6 +17,15 @@ internal static class TypedJson
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _explicit = [];
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _forPuts = [];
     private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _lenient = [];
+    private static readonly ConditionalWeakTable<JsonSerializerOptions, JsonSerializerOptions> _fieldOptions = [];
+    private static readonly ConditionalWeakTable<JsonTypeInfo, JsonTypeInfo> _withFields = [];
+
+    /// <summary>
+    /// The same type, but with its public fields, such as a tuple's. A context has their metadata even if its options
+    /// leave them out.
+    /// </summary>
+    internal static JsonTypeInfo<T> WithFields<T>(JsonTypeInfo<T> type) =>
+        type.Options.IncludeFields ? type : (JsonTypeInfo<T>)_withFields.GetValue(type, IncludeFields);
 
     /// <summary>The same type, but it writes nulls and defaults.</summary>
     internal static JsonTypeInfo Explicit(JsonTypeInfo type) =>
@@ -96,6 +106,22 @@ internal static class TypedJson
         JsonNode.Parse(JsonSerializer.SerializeToUtf8Bytes(value, type));
 
     internal static byte[] Bytes(JsonNode json) => Encoding.UTF8.GetBytes(json.ToJsonString());
+
+    private static JsonTypeInfo IncludeFields(JsonTypeInfo type)
+    {
+        if (!IsResolved(type))
+        {
+            return type;
+        }
+
+        var options = _fieldOptions.GetValue(type.Options, static given => new(given) { IncludeFields = true });
+        options.MakeReadOnly();
+        var whole = options.GetTypeInfo(type.Type);
+        var mayHaveField = new JsonShape(whole).Reaches(static part =>
+            part.Type == typeof(object) || part.Properties.Any(static one => one.AttributeProvider is FieldInfo)
+        );
+        return mayHaveField ? whole : type;
+    }
 
     private static void IncludeIf(bool isWanted, JsonPropertyInfo property)
     {

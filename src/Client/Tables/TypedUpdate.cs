@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.Json.Nodes;
 
 namespace RaftCluster.Client;
@@ -40,24 +41,28 @@ internal sealed class TypedUpdate<T>(TableClient rows, RowMapper<T> mapper, Func
     {
         _read = row is null ? null : mapper.ReadBase(row.Value.Span, row.Key);
         var changed = change(_read is null ? default : _read.Value);
-        if (changed is null && mayDecline)
+        if (changed is null)
         {
-            return null;
+            return mayDecline
+                ? default(ReadOnlyMemory<byte>?)
+                : throw new JsonException(
+                    "The function returned null, which is not a row. To write nothing, use TryUpdateAsync."
+                );
         }
 
         if (_read is null)
         {
-            _draft = mapper.Write(changed!);
+            _draft = mapper.Write(changed);
             return _draft.Json;
         }
 
-        var after = mapper.Columns(changed!);
+        var after = mapper.Columns(changed);
         if (mayDecline && JsonNode.DeepEquals(_read.Before, after))
         {
             return null;
         }
 
-        _draft = mapper.Merge(_read, changed!, after);
+        _draft = mapper.Merge(_read, changed, after);
         return _draft.Json;
     }
 

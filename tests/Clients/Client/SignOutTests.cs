@@ -204,11 +204,30 @@ public sealed class SignOutTests : IAsyncLifetime
         SwitchTo("ben", client);
 
         await AssertSignedOutAsync(() => waiting);
+        await Assert.ThrowsAsync<RaftClusterException>(() => waiting);
 
         static async Task<IAsyncDisposable> SemaphoreAsync(RaftClusterClient of) =>
             await new RaftClusterDistributedSemaphore("a", 1, of, new() { Expiry = _hour }).AcquireAsync(
                 cancellationToken: Cancellation
             );
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Waiter_gets_no_lock_after_a_change_of_subject(bool campaigns)
+    {
+        using var client = Open(renews: false);
+        await using var held = await _other.Locks.AcquireAsync("job", _long, Cancellation);
+        var waiting = campaigns
+            ? client.Elections.CampaignAsync("job", "ada", _long, Cancellation)
+            : (Task)client.Locks.AcquireAsync("job", _long, Cancellation);
+        await Eventually.HoldsAsync("it waits", () => _sent.Any(sent => sent.Path == "/v1/locks/job"));
+
+        _token = TokenOf("ben");
+        Assert.True(await held.ReleaseAsync(Cancellation));
+
+        await AssertSignedOutAsync(() => waiting);
     }
 
     [Fact]

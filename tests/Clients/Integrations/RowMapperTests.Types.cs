@@ -115,6 +115,58 @@ public sealed partial class RowMapperTests
         public int Total { get; } = Price * Count;
     }
 
+    internal sealed class Tally
+    {
+        public int Count = 7;
+
+        [JsonIgnore]
+        public string? Secret = "secret";
+
+        public int Twice => Count * 2;
+    }
+
+    internal sealed record Route(string Name, (int X, int Y) At, List<(string, bool)> Stops);
+
+    internal sealed class Ticket(string id)
+    {
+        public string Id { get; } = id;
+
+        public string? State { get; private set; } = "new";
+
+        public void Pay() => State = "paid";
+    }
+
+    internal sealed class Generated
+    {
+        public Guid Id { get; } = Guid.NewGuid();
+
+        public Bank Bank { get; } = new($"{Guid.NewGuid()}");
+    }
+
+    internal sealed class Purse
+    {
+        private int _balance = 10;
+
+        public string? Name { get; set; }
+
+        public int Balance => _balance;
+
+        public void Deposit(int amount) => _balance += amount;
+    }
+
+    internal sealed record Sale(int Price, int Count)
+    {
+        public int Total => Price * Count;
+
+        public long Age => Environment.TickCount64 - Count;
+    }
+
+    [JsonObjectCreationHandling(JsonObjectCreationHandling.Populate)]
+    internal sealed class Filled
+    {
+        public List<string> Tags { get; } = [];
+    }
+
     internal record Animal(string Name);
 
     internal sealed record Dog(string Name, string Breed) : Animal(Name);
@@ -136,6 +188,13 @@ public sealed partial class RowMapperTests
     [JsonSerializable(typeof(Wallet))]
     [JsonSerializable(typeof(Post))]
     [JsonSerializable(typeof(Position))]
+    [JsonSerializable(typeof(Tally))]
+    [JsonSerializable(typeof(Route))]
+    [JsonSerializable(typeof(Ticket))]
+    [JsonSerializable(typeof(Generated))]
+    [JsonSerializable(typeof(Purse))]
+    [JsonSerializable(typeof(Sale))]
+    [JsonSerializable(typeof(Filled))]
     [JsonSerializable(typeof(Animal))]
     [JsonSerializable(typeof(Basket))]
     internal sealed partial class TypesJson : JsonSerializerContext;

@@ -44,7 +44,12 @@ public sealed partial class RowMapperTests : IAsyncLifetime
         ),
         ["closed row"] = Sample<Shape>(() => new Circle(1), _ => new Square(0) { Filled = false }),
         ["included setter"] = Sample(() => new Counter().Add(70), x => x.Add(-70)),
+        ["public field"] = Sample(() => new Tally(), _ => new() { Count = 0 }),
+        ["tuples"] = Sample(() => new Route("a", (3, 4), []), x => x with { At = (5, 0), Stops = [("b", true)] }),
+        ["populated list"] = Sample(() => new Filled { Tags = { "a" } }, _ => new() { Tags = { "b", "c" } }),
     };
+
+    private static readonly JsonSerializerOptions _withFields = new() { IncludeFields = true };
 
     private readonly TemporaryFolder _folder = new();
     private TestNode _node = null!;
@@ -114,17 +119,23 @@ public sealed partial class RowMapperTests : IAsyncLifetime
     [InlineData(ShortContext)]
     public async Task Context_rejects_a_read_that_would_skip_a_stored_value(string metadata)
     {
-        await _node.SendAsync("PUT", "/v1/tables/t/rows/1", """{"balance":70,"tags":["a"]}""");
-        await _replica.SyncAsync(Cancellation);
+        await RejectAsync<Wallet>("""{"balance":70}""", "$.balance ");
+        await RejectAsync<Post>("""{"tags":["a"]}""", "$.tags ");
+        await RejectAsync<Ticket>("""{"id":"a","state":"paid"}""", "$.state ");
+        await RejectAsync<Ticket>("""{"id":"a","state":null}""", "$.state ");
+        await RejectAsync<Generated>($$"""{"id":"{{Guid.AllBitsSet}}"}""", "$.id ");
+        await RejectAsync<Generated>("""{"bank":{"iban":"DE1"}}""", "$.bank ");
+        await RejectAsync<Purse>("""{"name":"a","balance":100}""", "$.balance ");
+        await RejectAsync<Position>("""{"price":2,"count":3,"total":4}""", "$.total ");
 
-        await RejectAsync<Wallet>();
-        await RejectAsync<Post>();
-
-        async Task RejectAsync<T>()
+        async Task RejectAsync<T>(string stored, string path)
         {
+            await _node.SendAsync("PUT", "/v1/tables/t/rows/1", stored);
+            await _replica.SyncAsync(Cancellation);
             var (table, type) = (TableOf<T>(metadata, "t"), TypeOf<T>(metadata));
             var inEvent = new RowValue((await table.Rows.GetAsync("1", null, Cancellation)).Row!.Value, null);
-            await Assert.ThrowsAsync<NotSupportedException>(() => GetAsync(table, "1"));
+            var failure = await Assert.ThrowsAsync<NotSupportedException>(() => GetAsync(table, "1"));
+            Assert.Contains(path, failure.Message, StringComparison.Ordinal);
             await Assert.ThrowsAsync<NotSupportedException>(() =>
                 _replica.Table("t", type).GetAsync("1", Cancellation)
             );
@@ -214,12 +225,48 @@ public sealed partial class RowMapperTests : IAsyncLifetime
         Assert.Equal(6, (await GetAsync(TableOf<Counter>(Context, "t"), "1")).Count);
     }
 
-    [Fact]
-    public async Task Context_reads_a_row_whose_constructor_derives_another_value()
+    [Theory]
+    [InlineData(Context)]
+    [InlineData(ShortContext)]
+    public async Task Context_reads_computed_properties_and_unchanged_data(string metadata)
     {
-        await _node.SendAsync("PUT", "/v1/tables/t/rows/1", """{"price":2,"count":3,"total":4}""");
+        const string Row = """{"id":"a","state":"new","balance":10,"price":2,"count":3,"total":6,"age":1}""";
+        await _node.SendAsync("PUT", "/v1/tables/t/rows/1", Row);
+        var sales = TableOf<Sale>(metadata, "t");
 
-        Assert.Equal(6, (await GetAsync(TableOf<Position>(Context, "t"), "1")).Total);
+        Assert.Equal(6, (await GetAsync(TableOf<Position>(metadata, "t"), "1")).Total);
+        Assert.Equal("new", (await GetAsync(TableOf<Ticket>(metadata, "t"), "1")).State);
+        Assert.Equal(10, (await GetAsync(TableOf<Purse>(metadata, "t"), "1")).Balance);
+        await sales.PatchAsync("1", p => p.Set(x => x.Count, 0), null, Cancellation);
+        Assert.Equal(0, (await GetAsync(sales, "1")).Total);
+        Assert.Equal(2, (await sales.UpdateAsync("1", x => x! with { Count = 1 }, null, Cancellation)).Value.Total);
+    }
+
+    [Theory]
+    [InlineData(Reflection)]
+    [InlineData(Context)]
+    public async Task Public_field_is_a_column_unless_it_is_ignored(string metadata)
+    {
+        var table = TableOf<Tally>(metadata, "t");
+
+        await table.PutAsync("1", new(), null, Cancellation);
+        await table.PatchAsync("1", p => p.Set(x => x.Count, 8), null, Cancellation);
+
+        Assert.Equal("""{"count":8}""", Without("twice", await StoredAsync("t", "1")));
+    }
+
+    [Theory]
+    [InlineData("absent")]
+    [InlineData("1")]
+    public async Task Update_that_returns_null_names_the_call_that_allows_it(string key)
+    {
+        await _node.SendAsync("PUT", "/v1/tables/t/rows/1", """{"name":"a"}""");
+
+        var failure = await Assert.ThrowsAsync<JsonException>(() =>
+            TableOf<Plain>(Context, "t").UpdateAsync(key, _ => null!, null, Cancellation)
+        );
+
+        Assert.Contains("TryUpdateAsync", failure.Message, StringComparison.Ordinal);
     }
 
     private static Func<RowMapperTests, string, Task> Sample<T>(Func<T> create, Func<T, T> change) =>
@@ -240,7 +287,7 @@ public sealed partial class RowMapperTests : IAsyncLifetime
 
     // Records compare their lists by reference.
     private static void AssertSame<T>(T expected, T actual) =>
-        Assert.Equal(JsonSerializer.Serialize(expected), JsonSerializer.Serialize(actual));
+        Assert.Equal(JsonSerializer.Serialize(expected, _withFields), JsonSerializer.Serialize(actual, _withFields));
 
     private static async Task<T> GetAsync<T>(TableClient<T> table, string key) =>
         (await table.GetAsync(key, null, Cancellation)).Row!.Value;
