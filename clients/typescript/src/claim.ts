@@ -1,4 +1,4 @@
-import { type Checks, number, optionsFrom, text } from './arguments/options.js'
+import { type Checks, number, optionsFrom, rejectSurplus, text } from './arguments/options.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import type { Owner } from './calls/owner.js'
 import { now } from './calls/time.js'
@@ -95,16 +95,18 @@ export class Claim<T> {
 
   #handleOf(event: Schemas['SubscriptionEvent']): TakenEvent<T> {
     const [before, after] = [event.before as T | null, event.after as T | null]
-    const again = (options: AgainOptions = {}) => {
-      const { after: pause, why } = optionsFrom(options, AGAIN, 'again')
+    const again = (...given: [AgainOptions?]) => {
+      rejectSurplus(given, 1, 'again')
+      const { after: pause, why } = optionsFrom(given[0], AGAIN, 'again')
       if (pause !== undefined && (pause < 0 || pause > MAXIMUM_PAUSE)) {
         throw new RangeError(`options.after must be from 0 milliseconds to 30 days, but is ${pause}.`)
       }
       const reason = why?.slice(0, MAXIMUM_REASON).toWellFormed()
       this.#judge({ list: 'again', id: event.id, after: duration(pause), why: reason })
     }
-    const done = async (options: CallOptions = {}) => {
-      options = optionsFrom(options, CALL, 'done')
+    const done = async (...given: [CallOptions?]) => {
+      rejectSurplus(given, 1, 'done')
+      const options = optionsFrom(given[0], CALL, 'done')
       this.finish(event)
       return this.#settle(options)
     }

@@ -1,5 +1,15 @@
+/* eslint-disable prefer-rest-params -- Rest parameters would change the public types. */
 import { parseJson } from './arguments/numbers.js'
-import { callback, type Checks, flag, number, optionsFrom, such, unchecked } from './arguments/options.js'
+import {
+  callback,
+  type Checks,
+  flag,
+  number,
+  optionsFrom,
+  rejectSurplus,
+  such,
+  unchecked,
+} from './arguments/options.js'
 import { type ClientOptions, Dispatcher } from './calls/dispatcher.js'
 import { Session } from './calls/session.js'
 import type { ClientStatus } from './calls/status.js'
@@ -51,6 +61,7 @@ export class RaftCluster {
   readonly elections: Elections
 
   constructor(options: ClientOptions) {
+    rejectSurplus(arguments, 1, 'new RaftCluster')
     this.dispatcher = new Dispatcher(optionsFrom(options, CLIENT, 'new RaftCluster'))
     this.kv = new KeyValues(this.dispatcher)
     this.leases = new Leases(this.dispatcher)
@@ -79,6 +90,7 @@ export class RaftCluster {
    * It shares this client's connections, so a server creates one for each request.
    */
   as(token: string | TokenProvider, session = new Session()): RaftCluster {
+    rejectSurplus(arguments, 2, 'as')
     if (!token) throw new TypeError('A token is required to act as a user.')
     checkToken(token, 'token')
     checkSession(session, 'session')
@@ -101,11 +113,13 @@ export class RaftCluster {
 
   /** A table whose rows are JSON objects. The client does not check that they are of the type `T`. */
   table<T extends object = Record<string, unknown>>(name: string, options?: TableOptions<NotInferred<T>>): Table<T> {
+    rejectSurplus(arguments, 2, 'table')
     return new Table<T>(this.dispatcher, name, options)
   }
 
   /** Runs `then` if all conditions hold, and `else` otherwise, in one revision. */
   async transact(transaction: Schemas['Transaction'], options: WriteOptions = {}): Promise<Schemas['Transacted']> {
+    rejectSurplus(arguments, 2, 'transact')
     options = optionsFrom(options, WRITE, 'transact')
     checkOperations(transaction, 'transaction')
     return this.dispatcher.json(write('POST', '/v1/txn', options, json(transaction, 'transaction')))
@@ -113,18 +127,19 @@ export class RaftCluster {
 
   /** The change feed: each transaction once and in order, across failures of nodes. It starts with the first `next`. */
   follow<T = Record<string, unknown>>(options: FeedOptions = {}): AsyncGenerator<FeedEvent<T>, void> {
+    rejectSurplus(arguments, 1, 'follow')
     return follow(this.dispatcher, options, undefined, parseJson)
   }
 
   /** A subscription, which need not exist yet. The client does not check that its rows are of the type `T`. */
-  subscription<T = Record<string, unknown>>(name: string): Subscription<T>
-  subscription<T>(name: string, options?: unknown): Subscription<T> {
-    optionsFrom(options, {}, 'subscription')
+  subscription<T = Record<string, unknown>>(name: string): Subscription<T> {
+    rejectSurplus(arguments, 1, 'subscription')
     return new Subscription(this.dispatcher, name)
   }
 
   /** Waits for a lock, and renews it until `release`. It fails with the code `held` if the wait ends first. */
-  lock(name: string, options: LockOptions = {}): Promise<Lock> {
+  async lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    rejectSurplus(arguments, 2, 'lock')
     return acquire(this.dispatcher, name, options)
   }
 
@@ -132,7 +147,8 @@ export class RaftCluster {
    * Calls any route that responds with JSON. A write is retried under one idempotency key. The time of a parameter
    * `wait` adds to the timeout, and a response without a body gives `undefined`.
    */
-  request<T = unknown>(method: string, path: `/${string}`, options: RequestOptions = {}): Promise<T> {
+  async request<T = unknown>(method: string, path: `/${string}`, options: RequestOptions = {}): Promise<T> {
+    rejectSurplus(arguments, 3, 'request')
     return request<T>(this.dispatcher, method, path, options)
   }
 }

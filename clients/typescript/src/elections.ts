@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-import { optionsFrom, signal } from './arguments/options.js'
+/* eslint-disable prefer-rest-params -- Rest parameters would change the public types. */
+import { optionsFrom, rejectSurplus, signal } from './arguments/options.js'
 import { textFrom } from './arguments/values.js'
 import { revisionOf, segment, textOf } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
@@ -7,7 +8,7 @@ import { Owner } from './calls/owner.js'
 import { backoff, sleep } from './calls/time.js'
 import { hasCode, isOtherHistory, RaftClusterError, unlessAbsent } from './errors.js'
 import { follow } from './feed.js'
-import { acquire, asAborted, LOCK, type LockOptions } from './locks.js'
+import { acquire, asUndone, type LockOptions, lockOptionsFrom } from './locks.js'
 import { CALL, type CallOptions, type Fence, READ, type ReadOptions, readRows, TEXT_TYPE, write } from './options.js'
 
 /** An election that was won. Pass it as `lock` to each write that only the leader may make. `await using` resigns. */
@@ -38,16 +39,18 @@ export class Elections {
 
   /** Waits until this caller is elected, and publishes `value`. It fails with `held` if the wait ends first. */
   async campaign(name: string, value: string, options: LockOptions = {}): Promise<Leadership> {
+    rejectSurplus(arguments, 3, 'elections.campaign')
     const [dispatcher, path, first] = [this.#dispatcher, pathOf(name), textFrom(value, 'value')]
     const owner = new Owner(dispatcher.tokens)
-    options = optionsFrom(options, LOCK, 'elections.campaign')
+    options = lockOptionsFrom(options, 'elections.campaign')
     for (;;) {
       const lock = await acquire(dispatcher, name, options, owner)
       // eslint-disable-next-line @typescript-eslint/unbound-method -- It does not use `this`.
       const { lease, release: resign, ...held } = lock
 
       // The lease removes the value when the leadership ends, and the fence rejects a write of a former leader.
-      const proclaim = async (next: string, given: CallOptions = {}) => {
+      async function proclaim(next: string, given: CallOptions = {}) {
+        rejectSurplus(arguments, 2, 'proclaim')
         const content = { body: textFrom(next, 'value'), headers: TEXT_TYPE, query: { lease }, owner }
         await dispatcher.send(write('PUT', path, { ...optionsFrom(given, CALL, 'proclaim'), lock }, content))
       }
@@ -57,13 +60,14 @@ export class Elections {
       } catch (error) {
         const wasLost = lock.lost.aborted || hasCode(error, 'lease-absent')
         await lock[Symbol.asyncDispose]()
-        if (!wasLost) throw asAborted(error, options.signal)
+        if (!wasLost) throw asUndone(error, options.signal)
       }
     }
   }
 
   /** The current leader, or `undefined` if there is none. */
   async getLeader(name: string, options: ReadOptions = {}): Promise<ElectedLeader | undefined> {
+    rejectSurplus(arguments, 2, 'elections.getLeader')
     return this.#read(name, optionsFrom(options, READ, 'elections.getLeader'))
   }
 
@@ -72,6 +76,7 @@ export class Elections {
    * `signal` ends it without an error.
    */
   async* observe(name: string, options: ObserveOptions = {}): AsyncGenerator<ElectedLeader | undefined, void> {
+    rejectSurplus(arguments, 2, 'elections.observe')
     options = optionsFrom(options, { signal }, 'elections.observe')
     const [prefix, owner] = [keyOf(name), new Owner(this.#dispatcher.tokens)]
     let last: string | undefined

@@ -1,5 +1,6 @@
+/* eslint-disable prefer-rest-params -- Rest parameters would change the public types. */
 import { stringify } from './arguments/numbers.js'
-import { optionsFrom } from './arguments/options.js'
+import { optionsFrom, rejectSurplus } from './arguments/options.js'
 import { segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { backoff, sleep } from './calls/time.js'
@@ -33,6 +34,7 @@ export class Indexes<T> {
    * fit it. `timeout` applies to each request, and `signal` ends the wait but not the build.
    */
   async create(name: string, definition: IndexDefinition<T>, options: WriteOptions = {}): Promise<Index> {
+    rejectSurplus(arguments, 3, 'indexes.create')
     options = optionsFrom(options, WRITE, 'indexes.create')
     const path = `${this.#path}/${segment(name, 'name')}`
     const call = writeForResult('PUT', path, options, json(definition, 'definition'))
@@ -54,6 +56,7 @@ export class Indexes<T> {
   }
 
   async list(options: ReadOptions = {}): Promise<Index[]> {
+    rejectSurplus(arguments, 1, 'indexes.list')
     return this.#list(optionsFrom(options, READ, 'indexes.list'))
   }
 
@@ -63,6 +66,7 @@ export class Indexes<T> {
 
   /** Returns whether there was such an index. */
   async drop(name: string, options: WriteOptions = {}): Promise<boolean> {
+    rejectSurplus(arguments, 2, 'indexes.drop')
     options = optionsFrom(options, WRITE, 'indexes.drop')
     try {
       await this.#dispatcher.send(writeForResult('DELETE', `${this.#path}/${segment(name, 'name')}`, options))

@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-import { number, optionsFrom, text } from './arguments/options.js'
+/* eslint-disable prefer-rest-params -- Rest parameters would change the public types. */
+import { number, optionsFrom, rejectSurplus, text } from './arguments/options.js'
 import { type Call, jsonOf, segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
@@ -46,6 +47,7 @@ export class Leases {
 
   /** Grants a lease for `ttl` milliseconds, and renews it until it is revoked. `signal` ends only the grant. */
   async hold(ttl: number, options: LeaseOptions = {}): Promise<Lease> {
+    rejectSurplus(arguments, 2, 'leases.hold')
     ttl = number(ttl, 'ttl')
     const [dispatcher, owner, startedAt] = [this.#dispatcher, new Owner(this.#dispatcher.tokens), now()]
     const call = { ...grantOf(ttl, options, 'leases.hold'), owner }
@@ -59,6 +61,7 @@ export class Leases {
     const renewedAt = isFresh ? startedAt : await renewGrant({ signal: call.signal, timeout: call.timeout })
     const { lost, stop } = keepAlive('lease', renewGrant, ttl, renewedAt ?? -Infinity)
     async function revoke(given: CallOptions = {}) {
+      rejectSurplus(arguments, 1, 'revoke')
       const rest = { owner, headers: { 'Raft-Session': grant.session } }
       const revocation = write('DELETE', pathOf(id), optionsFrom(given, CALL, 'revoke'), rest)
       stop()
@@ -69,21 +72,25 @@ export class Leases {
 
   /** Grants a lease for `ttl` milliseconds, which the caller renews with `keepAlive`. */
   async grant(ttl: number, options: LeaseOptions = {}): Promise<Schemas['Lease']> {
+    rejectSurplus(arguments, 2, 'leases.grant')
     return this.#dispatcher.json(grantOf(number(ttl, 'ttl'), options, 'leases.grant'))
   }
 
   /** Renews a lease for its whole TTL. Returns whether it still exists. */
   async keepAlive(id: number, options: CallOptions = {}): Promise<boolean> {
+    rejectSurplus(arguments, 2, 'leases.keepAlive')
     return await renew(this.#dispatcher, { lease: id }, optionsFrom(options, CALL, 'leases.keepAlive')) !== undefined
   }
 
   /** The lease's remaining time and rows, or `undefined` if it has ended. */
   async get(id: number, options: CallOptions = {}): Promise<Schemas['LeaseState'] | undefined> {
+    rejectSurplus(arguments, 2, 'leases.get')
     return unlessEnded(this.#dispatcher.json(read(pathOf(id), optionsFrom(options, CALL, 'leases.get'))))
   }
 
   /** Ends a lease, and deletes its rows. Returns whether it still existed. */
   async revoke(id: number, options: WriteOptions = {}): Promise<boolean> {
+    rejectSurplus(arguments, 2, 'leases.revoke')
     const call = writeForResult('DELETE', pathOf(id), optionsFrom(options, WRITE, 'leases.revoke'))
     return unlessEnded(this.#dispatcher.send(call)).then(Boolean)
   }

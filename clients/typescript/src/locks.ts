@@ -1,8 +1,19 @@
 /// <reference lib="esnext.disposable" preserve="true" />
-import { type Checks, isList, number, optionsFrom, orNull, signal, text, texts } from './arguments/options.js'
+import {
+  type Checks,
+  isList,
+  number,
+  optionsFrom,
+  orNull,
+  rejectSurplus,
+  signal,
+  text,
+  texts,
+} from './arguments/options.js'
 import { type Call, jsonOf, randomId, type Reply, segment } from './calls/call.js'
-import type { Dispatcher } from './calls/dispatcher.js'
+import { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
+import { Session } from './calls/session.js'
 import { now, onAbort, sleep } from './calls/time.js'
 import { hasCode, RaftClusterError } from './errors.js'
 import { disposerOf, keepAlive, type OwnedOptions, renew } from './leases.js'
@@ -22,13 +33,15 @@ export interface LockOptions {
   signal?: AbortSignal
 }
 
-export const LOCK: Checks<LockOptions> = {
+const LOCK: Checks<LockOptions> = {
   ttl: number,
   wait: orNull(number),
   guardTable: text,
   signal,
   guard: (value, argument) => (isList(value) ? texts : text)(value, argument),
 }
+
+export const lockOptionsFrom = (given: LockOptions, call: string) => optionsFrom(given, LOCK, call, 'ttl')
 
 /** A lock that is held. Pass it as `lock` to each write that it protects. `await using` releases it. */
 export interface Lock extends Fence, AsyncDisposable {
@@ -50,7 +63,7 @@ export async function acquire(
   options: LockOptions,
   user = new Owner(dispatcher.tokens),
 ): Promise<Lock> {
-  const { ttl = 10_000, wait = Infinity, guard, guardTable, signal } = optionsFrom(options, LOCK, 'lock')
+  const { ttl = 10_000, wait = Infinity, guard, guardTable, signal } = lockOptionsFrom(options, 'lock')
   const path = `/v1/locks/${segment(name, 'name')}`
   const [owner, startedAt] = [randomId(), now()]
   const left = () => Math.max(0, Math.min(startedAt + wait - now(), MAXIMUM_WAIT))
@@ -76,8 +89,9 @@ export async function acquire(
       const renewedAt = now() - startedAt < ttl / 3 ? startedAt : await renewGrant({ signal })
       if (renewedAt === undefined) continue
       const { lost, stop } = keepAlive('lock', renewGrant, ttl, renewedAt)
-      const end = async (given?: CallOptions) => {
-        const checked = optionsFrom(given, WRITE, 'release')
+      const end = async (...given: [CallOptions?]) => {
+        rejectSurplus(given, 1, 'release')
+        const checked = optionsFrom(given[0], WRITE, 'release')
         stop()
         return release(dispatcher, path, owner, { ...checked, owner: user })
       }
@@ -85,16 +99,28 @@ export async function acquire(
     }
   } catch (error) {
     // The owner may be in the queue, or hold the lock. If this release fails too, its TTL ends that.
-    if (!hasCode(error, 'held')) release(dispatcher, path, owner, { owner: user }).catch(() => undefined)
-    throw asAborted(error, signal)
+    if (isGrantWithheld(error) && user.lastToken) {
+      // Only the token that got the grant can give it back, because its user has signed out.
+      const former = new Dispatcher(dispatcher.optionsOfView(user.lastToken, new Session()))
+      release(former, path, owner, {}).catch(() => undefined)
+    } else if (!hasCode(error, 'held')) {
+      release(dispatcher, path, owner, { owner: user }).catch(() => undefined)
+    }
+    throw asUndone(error, signal)
   }
 }
 
-/** The error of an aborted wait. Its outcome is known, because the caller has released whatever it may have got. */
-export const asAborted = (error: unknown, signal: AbortSignal | undefined) =>
-  hasCode(error, 'outcome-unknown') && signal?.aborted
+const isGrantWithheld = (error: unknown) => hasCode(error, 'signed-out') && error.outcome === 'applied'
+
+/** The error of a wait that was ended. Its outcome is known, because the caller releases whatever it may have got. */
+export function asUndone(error: unknown, signal: AbortSignal | undefined): unknown {
+  if (isGrantWithheld(error)) {
+    return new RaftClusterError('signed-out', 'not-applied', 'the user who waited for the lock has signed out', {})
+  }
+  return hasCode(error, 'outcome-unknown') && signal?.aborted
     ? new RaftClusterError('aborted', 'not-applied', 'the wait for the lock was aborted', { cause: signal.reason })
     : error
+}
 
 /**
  * A node grants nothing to a request whose token has expired. So the request is sent again with each new token. A node

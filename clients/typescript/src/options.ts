@@ -90,7 +90,7 @@ export const READ: Checks<ReadOptions> = {
 
 export const WRITE: Checks<WriteOptions> = { ...CALL, idempotencyKey: text, lock, durability: text, session }
 export const ROW_WRITE: Checks<RowWriteOptions> = { ...WRITE, ifRevision: id }
-export const LIFETIME: Checks<Pick<PutOptions, 'ttl' | 'lease'>> = { ttl: number, lease: orNull(id) }
+export const LIFETIME: Checks<Pick<PutOptions, 'ttl' | 'lease'>> = { ttl: number, lease: id }
 export const PUT: Checks<PutOptions> = { ...ROW_WRITE, ...LIFETIME }
 
 export const duration = (milliseconds: number | undefined) =>

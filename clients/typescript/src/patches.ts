@@ -1,4 +1,4 @@
-import { optionsFrom } from './arguments/options.js'
+import { rejectSurplus } from './arguments/options.js'
 import { checkJson, isObject, wrongType } from './arguments/values.js'
 import type { Schemas } from './schemas.js'
 
@@ -48,14 +48,15 @@ export interface PatchSteps<T> {
 export function stepsOf<T>(build: (steps: PatchSteps<T>) => unknown): Schemas['RowStep'][] | Record<string, never> {
   const list: Schemas['RowStep'][] = []
   const steps: object = new Proxy({
-    set(path: unknown, value: unknown, options?: unknown) {
-      optionsFrom(options, {}, 'steps.set')
+    set(...given: unknown[]) {
+      rejectSurplus(given, 2, 'steps.set')
+      const [path, value] = given
       list.push({ op: 'set', path: pathFrom(path), value: checkJson(value, 'value') })
       return steps
     },
-    remove(path: unknown, options?: unknown) {
-      optionsFrom(options, {}, 'steps.remove')
-      list.push({ op: 'remove', path: pathFrom(path) })
+    remove(...given: unknown[]) {
+      rejectSurplus(given, 1, 'steps.remove')
+      list.push({ op: 'remove', path: pathFrom(given[0]) })
       return steps
     },
   }, { set: rejectChange, deleteProperty: rejectChange })

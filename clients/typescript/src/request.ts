@@ -22,10 +22,13 @@ export interface RequestOptions extends ReadOptions, WriteOptions {
   headers?: Record<string, string>
 }
 
+const CONDITION = /^(If-|Raft-Fence$)/i
+
 /** A spread would drop the entries of a `Headers` or `Map`, and with them perhaps a condition. */
 const headers = orNull((value, argument) => {
   if (tagOf(value) !== 'Object') throw wrongType(argument, 'a plain object', value)
   return Object.fromEntries(Object.entries(value as object).map(([name, one]: [string, unknown]) => {
+    if (one === undefined && CONDITION.test(name)) throw wrongType(`${argument}.${name}`, 'a string', one)
     const all = [one].flat()
       .map(part => part === undefined ? undefined : textFrom(part ?? 'null', `${argument}.${name}`))
     return [name, one === undefined ? undefined : all.join()]

@@ -1,5 +1,6 @@
+/* eslint-disable prefer-rest-params -- Rest parameters would change the public types. */
 import { parseJson } from './arguments/numbers.js'
-import { type Checks, flag, number, optionsFrom, text, texts } from './arguments/options.js'
+import { type Checks, flag, number, optionsFrom, rejectSurplus, text, texts } from './arguments/options.js'
 import { bodyFrom, isObject, textFrom, wrongType } from './arguments/values.js'
 import { type Call, jsonOf, type Reply, revisionOf, segment, textOf } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
@@ -73,6 +74,7 @@ abstract class Rows<Item, Options extends Range> {
 
   /** The rows of a range, page by page. With a leader, all pages are of one revision. */
   async* list(options?: RangeOptions | Options): AsyncGenerator<Item, void> {
+    rejectSurplus(arguments, 1, 'list')
     const range = optionsFrom(options, RANGE, 'list')
     const owner = new Owner(this.dispatcher.tokens)
     let after: string | undefined
@@ -85,6 +87,7 @@ abstract class Rows<Item, Options extends Range> {
 
   /** One page of `pageSize` rows. */
   async page(options?: Options & { after?: string }): Promise<Page<Item>> {
+    rejectSurplus(arguments, 1, 'page')
     return this.#page(optionsFrom(options, PAGE, 'page'))
   }
 
@@ -103,6 +106,7 @@ abstract class Rows<Item, Options extends Range> {
   async count(
     options?: Omit<RangeOptions, 'order' | 'pageSize'> | Omit<Options, 'order' | 'pageSize'>,
   ): Promise<number> {
+    rejectSurplus(arguments, 1, 'count')
     const range = optionsFrom(options, RANGE, 'count') as Range
     const call = readRows(this.#path, range, { ...queryOf(range), count: true })
     return (await this.dispatcher.json<Schemas['Count']>(call)).count
@@ -110,6 +114,7 @@ abstract class Rows<Item, Options extends Range> {
 
   /** Returns whether there was such a row. */
   async delete(key: string, options: RowWriteOptions = {}): Promise<boolean> {
+    rejectSurplus(arguments, 2, 'delete')
     options = optionsFrom(options, ROW_WRITE, 'delete')
     const deleted = this.writeRow<Schemas['DeletedTableRow']>('DELETE', key, options, {})
     return Boolean((await unlessAbsent(deleted))?.deleted)
@@ -120,6 +125,7 @@ abstract class Rows<Item, Options extends Range> {
    * code `absent` if there is no such row.
    */
   async touch(key: string, ttl: number, options: RowWriteOptions = {}): Promise<Schemas['Written']> {
+    rejectSurplus(arguments, 3, 'touch')
     ttl = number(ttl, 'ttl')
     const query = { ttl: ttl === Infinity ? 'never' : duration(ttl) }
     return this.writeRow('PATCH', key, optionsFrom(options, ROW_WRITE, 'touch'), { query })
@@ -172,6 +178,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     schema: TableSchema<T> = {},
     options: WriteOptions & { dryRun?: boolean } = {},
   ): Promise<Schemas['TableEnsured']> {
+    rejectSurplus(arguments, 2, 'ensure')
     options = optionsFrom(options, ENSURE, 'ensure')
     const content = { ...json(schema, 'schema'), query: { 'dry-run': options.dryRun ? 'true' : undefined } }
     const path = `${this.#path}/ensure`
@@ -188,6 +195,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
 
   /** Creates the table, or replaces its definition. One that drops or narrows columns throws. */
   async define(definition: Schemas['Definition'] = {}, options: WriteOptions = {}): Promise<Schemas['TableDefined']> {
+    rejectSurplus(arguments, 2, 'define')
     options = optionsFrom(options, WRITE, 'define')
     return this.dispatcher.json(writeForResult('PUT', this.#path, options, json(definition, 'definition')))
   }
@@ -200,6 +208,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     { name, ...column }: Schemas['Column'],
     options: WriteOptions | WriteOptions & { erase?: boolean } = {},
   ): Promise<Schemas['Table']> {
+    rejectSurplus(arguments, 2, 'addColumn')
     options = optionsFrom(options, ADD_COLUMN, 'addColumn')
     const content = { ...json(column, 'column'), query: 'erase' in options && options.erase ? { erase: 'true' } : {} }
     const path = `${this.#path}/columns/${segment(name, 'column.name')}`
@@ -207,28 +216,31 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   }
 
   async dropColumn(name: string, options: WriteOptions = {}): Promise<Schemas['Table']> {
+    rejectSurplus(arguments, 2, 'dropColumn')
     options = optionsFrom(options, WRITE, 'dropColumn')
     return this.dispatcher.json(writeForResult('DELETE', `${this.#path}/columns/${segment(name, 'name')}`, options))
   }
 
   /** Builds conditions and operations on a row, for `transact`. */
-  row(key: string): RowSteps<T>
-  row(key: string, options?: unknown): RowSteps<T> {
-    // `keys.map(table.row, table)` passes an index.
-    if (isObject(options)) optionsFrom(options, {}, 'row')
+  row(key: string): RowSteps<T> {
+    // `keys.map(table.row, table)` passes an index and the keys.
+    rejectSurplus(arguments, Array.isArray(arguments[2]) ? 3 : 1, 'row')
     return new RowSteps(this.#name, key, (value, argument) => this.#checkDates(value, argument))
   }
 
-  get(key: string, options: ReadOptions = {}): Promise<Row<T> | undefined> {
+  async get(key: string, options: ReadOptions = {}): Promise<Row<T> | undefined> {
+    rejectSurplus(arguments, 2, 'get')
     return this.readRow(key, options, (reply, call) => this.#withDates(jsonOf(reply, call, parseJson) as T))
   }
 
   async put(key: string, value: T, options: PutOptions = {}): Promise<Schemas['Written']> {
+    rejectSurplus(arguments, 3, 'put')
     return this.writeRow('PUT', key, optionsFrom(options, PUT, 'put'), this.#json(value, 'value'))
   }
 
   /** Adds a row under a generated key. */
   async insert(value: T, options: Omit<PutOptions, 'ifRevision'> = {}): Promise<Schemas['Posted']> {
+    rejectSurplus(arguments, 2, 'insert')
     options = optionsFrom(options, INSERT, 'insert')
     const content = { ...this.#json(value, 'value'), query: lifetimeOf(options) }
     return this.dispatcher.json(writeForResult('POST', `${this.#path}/rows`, options, content))
@@ -243,6 +255,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     patch: Patch<T> | ((steps: PatchSteps<T>) => unknown),
     options: RowWriteOptions = {},
   ): Promise<Schemas['Written']> {
+    rejectSurplus(arguments, 3, 'patch')
     const changes = typeof patch === 'function' ? stepsOf(patch as (steps: PatchSteps<T>) => unknown) : patch
     const headers = { 'Content-Type': 'application/merge-patch+json' }
     options = optionsFrom(options, PATCH, 'patch')
@@ -262,6 +275,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     key: string, change: (value: T | undefined) => T | void | Promise<T | void>, options?: UpdateOptions,
   ): Promise<Row<T> | undefined>
   async update(key: string, change: (value: T | undefined) => unknown, options?: UpdateOptions) {
+    rejectSurplus(arguments, 3, 'update')
     if (typeof change !== 'function') throw wrongType('change', 'a function', change)
     const revive = (row: T) => this.#withDates(row)
     const row = await update(this.dispatcher, this.pathOf(key), revive, change, optionsFrom(options, UPDATE, 'update'))
@@ -300,11 +314,13 @@ export class KeyValues extends Rows<Schemas['Item'], RangeOptions> {
   }
 
   /** Reads a value as UTF-8. */
-  get(key: string, options: ReadOptions = {}): Promise<Row<string> | undefined> {
+  async get(key: string, options: ReadOptions = {}): Promise<Row<string> | undefined> {
+    rejectSurplus(arguments, 2, 'get')
     return this.readRow(key, options, textOf)
   }
 
-  getBytes(key: string, options: ReadOptions = {}): Promise<Row<Uint8Array> | undefined> {
+  async getBytes(key: string, options: ReadOptions = {}): Promise<Row<Uint8Array> | undefined> {
+    rejectSurplus(arguments, 2, 'getBytes')
     return this.readRow(key, options, reply => reply.body)
   }
 
@@ -313,6 +329,7 @@ export class KeyValues extends Rows<Schemas['Item'], RangeOptions> {
     value: string | Uint8Array,
     options: PutOptions & { contentType?: string } = {},
   ): Promise<Schemas['Written']> {
+    rejectSurplus(arguments, 3, 'put')
     options = optionsFrom(options, KV_PUT, 'put')
     const body = bodyFrom(value, 'value')
     const isText = typeof body === 'string'

@@ -1,4 +1,5 @@
-import { checkScopes, type Checks, number, optionsFrom, orNull, text } from './arguments/options.js'
+/* eslint-disable prefer-rest-params -- Rest parameters would change the public types. */
+import { checkDecisive, type Checks, number, optionsFrom, orNull, rejectSurplus, text } from './arguments/options.js'
 import { segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
@@ -44,19 +45,22 @@ export class Subscription<T> {
     definition: Schemas['NewSubscription'],
     options: WriteOptions = {},
   ): Promise<Schemas['DefinedSubscription']> {
+    rejectSurplus(arguments, 2, 'subscription.define')
     const content = json(definition, 'definition')
-    checkScopes(definition, 'definition')
+    checkDecisive(definition, 'definition')
     const call = writeForResult('PUT', this.#path, optionsFrom(options, WRITE, 'subscription.define'), content)
     return this.#dispatcher.json(call)
   }
 
   /** Its definition and progress, or `undefined` if it does not exist. */
   async get(options: CallOptions = {}): Promise<Schemas['Subscription'] | undefined> {
+    rejectSurplus(arguments, 1, 'subscription.get')
     return unlessAbsent(this.#dispatcher.json(read(this.#path, optionsFrom(options, CALL, 'subscription.get'))))
   }
 
   /** Deletes it with its progress and dead letters. Returns whether it existed. */
   async delete(options: WriteOptions = {}): Promise<boolean> {
+    rejectSurplus(arguments, 1, 'subscription.delete')
     const call = writeForResult('DELETE', this.#path, optionsFrom(options, WRITE, 'subscription.delete'))
     return unlessAbsent(this.#dispatcher.send(call)).then(Boolean)
   }
@@ -66,6 +70,7 @@ export class Subscription<T> {
    * If the body throws or leaves the loop, the attempt has failed. The client extends the claim while the body runs.
    */
   async* take(options: TakeOptions = {}): AsyncGenerator<TakenEvent<T>, void> {
+    rejectSurplus(arguments, 1, 'subscription.take')
     options = optionsFrom(options, TAKE, 'take')
     const worker = new Worker<T>(this.#dispatcher, this.#path, options)
     for (let size = 1, claim; (claim = await worker.claim(size));) {
@@ -90,6 +95,7 @@ export class Subscription<T> {
 
   /** As `take`, with up to `most` events at once. They are done together, except those whose `again` was called. */
   async* takeBatches(options: TakeOptions = {}): AsyncGenerator<TakenEvent<T>[], void> {
+    rejectSurplus(arguments, 1, 'subscription.takeBatches')
     options = optionsFrom(options, TAKE, 'takeBatches')
     const worker = new Worker<T>(this.#dispatcher, this.#path, options)
     for (let claim; (claim = await worker.claim(worker.most));) {

@@ -1,16 +1,17 @@
-import { checkScopes } from './arguments/options.js'
+import { checkDecisive } from './arguments/options.js'
 import { isObject } from './arguments/values.js'
 
 /**
- * JSON omits a `prefix` or `key` that is undefined. The operation would then cover the rows of all prefixes, or store
- * its row under a generated key. The node rejects whatever else is wrong.
+ * JSON omits a field that is undefined. A transaction would then lose a condition, or write other rows than it names.
+ * The node rejects whatever else is wrong.
  */
 export function checkOperations(transaction: unknown, argument: string): void {
-  for (const branch of ['then', 'else']) {
-    for (const [at, operation] of listIn(transaction, branch).entries()) {
-      if (!isObject(operation)) continue
-      const [fields, path] = [operation as Record<string, unknown>, `${argument}.${branch}[${at}]`]
-      checkScopes(fields, path, ['prefix', 'key'])
+  if (isObject(transaction)) checkDecisive(transaction, argument)
+  for (const branch of ['if', 'then', 'else']) {
+    for (const [at, step] of listIn(transaction, branch).entries()) {
+      if (!isObject(step)) continue
+      const [fields, path] = [step as Record<string, unknown>, `${argument}.${branch}[${at}]`]
+      checkDecisive(fields, path)
       if (fields.op === 'deleteRange' && fields.prefix === '') {
         throw new TypeError(`${path}.prefix is empty. To delete all rows, write all: true in its place.`)
       }

@@ -9,6 +9,8 @@ from cluster import ENVIRONMENT, ROOT, Failed, run
 from history import PASS, SKIP, Results, extract, unavailable
 
 PACKAGE = "clients/typescript"
+# A test that times out may leave timers behind. Without isolation, a file that is killed leaves no process.
+LIMITS = ["--test-timeout=20000", "--test-force-exit", "--test-isolation=none"]
 
 
 def build(checkout: Path, tree: Path) -> None:
@@ -34,7 +36,11 @@ def run_scripted(tree: Path) -> Results:
     """Runs the tests that use scripted responses instead of nodes."""
     results: Results = {}
     for file in sorted((tree / PACKAGE).glob("test/scripted/*.test.js")):
-        report = run("node", "--test", "--test-reporter", "junit", file).stdout
+        try:
+            report = run("node", "--test", *LIMITS, "--test-reporter", "junit", file).stdout
+        except subprocess.TimeoutExpired as expired:
+            results[file.name] = [f"the file did not end within {expired.timeout} seconds"]
+            continue
         for test in ElementTree.fromstring(report).iter("testcase"):
             outcome = PASS if test.find("skipped") is None else SKIP
             if (failure := test.find("failure")) is not None:

@@ -8,18 +8,22 @@ const engine = JSON as { rawJSON?: (text: string) => RawJson, isRawJSON?: (value
 
 export const isRawJson = (value: unknown) => engine.isRawJSON?.(value) ?? false
 
-/** A double holds every number of up to 15 digits whose exponent has up to two. */
-const LONG_NUMBER = /(?:^|[:,[])\s*(-?(?:[\d.]{16,}(?:e[+-]?\d+)?|[\d.]+e[+-]?\d{3,}))/gi
+/** A double holds every number of up to 15 digits without an exponent. */
+const LONG_NUMBER = /(?:^|[:,[])\s*(-?(?:[\d.]{16,}(?:e[+-]?\d+)?|[\d.]+e[+-]?\d+))/gi
 const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/g
 const INTEGER = /^-?\d+$/
 
 const digitsOf = (number: string) => /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*|\./gi, ''))?.[0]
 
+/** JavaScript ends a long integer with zeros in place of its digits, which would be read as another bigint. */
+const textOf = (number: number) =>
+  String(Number.isInteger(number) && Math.abs(number) < 1e21 ? BigInt(number) : number)
+
 /** All long integers count as too long, so that the ids in one column have one type. */
 function fitsDouble(text: string): boolean {
   const number = Number(text)
   if (INTEGER.test(text)) return Number.isSafeInteger(number)
-  return Number.isFinite(number) && digitsOf(text) === digitsOf(String(number))
+  return Number.isFinite(number) && digitsOf(text) === digitsOf(textOf(number))
 }
 
 /** It does not skip strings. */
@@ -50,11 +54,20 @@ export function parseJson(json: string): unknown {
   })
 }
 
+function exact(_: string, part: unknown): unknown {
+  if (typeof part === 'bigint') return raw(String(part))
+  if (typeof part !== 'number' && !(part instanceof Number)) return part
+  const text = textOf(Number(part))
+  return text === String(part) ? part : raw(text)
+}
+
+/** Only a value with a bigint or a long integer pays for a replacer. */
 export function stringify(value: unknown): string {
   try {
-    return JSON.stringify(value)
+    const json = JSON.stringify(value)
+    if (!/(?:^|[:,[])-?\d{17}/.test(json)) return json
   } catch {
-    // Only a value with a bigint pays for a replacer.
-    return JSON.stringify(value, (_, part: unknown) => typeof part === 'bigint' ? raw(String(part)) : part)
+    // The second attempt throws again, unless a bigint was the cause.
   }
+  return JSON.stringify(value, exact)
 }

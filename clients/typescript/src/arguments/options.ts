@@ -1,5 +1,5 @@
 // Checks the options of the public calls at run time. Each call declares its own beside their type.
-import { isBuiltIn, isObject, tagOf, textFrom, wrongType } from './values.js'
+import { isBuiltIn, isObject, tagOf, textFrom, unrounded, wrongType } from './values.js'
 
 /** Returns an option's value in the form that the client uses, or throws. It never gets `undefined`. */
 export type Check = (value: unknown, argument: string) => unknown
@@ -38,7 +38,8 @@ export const flag = orNull((value, argument) => {
 })
 
 /** A revision or a lease's id stays as it is, because a number would round the digits of a large one. */
-export const id = such('an integer', value => !isObject(value) && /^-?\d+$/.test(String(value)))
+const integer = such('an integer', value => !isObject(value) && /^-?\d+$/.test(String(value)))
+export const id: Check = (value, argument) => unrounded(integer(value, argument), argument)
 
 export const callback = such('a function', value => !value || typeof value === 'function')
 
@@ -52,8 +53,16 @@ export const listOf = (check: Check) => orNull((value, argument) => {
 export const texts = listOf(textFrom)
 export const signal = orNull(such('an AbortSignal', value => isObject(value) && 'addEventListener' in value))
 
-/** A copy of the options, which must all be known to the call. */
-export function optionsFrom<Options>(given: Options | undefined, checks: Record<string, Check>, call: string): Options {
+/**
+ * A copy of the options, which must all be known to the call.
+ * @param tuning An option that is decisive elsewhere, but only tunes this call.
+ */
+export function optionsFrom<Options>(
+  given: Options | undefined,
+  checks: Record<string, Check>,
+  call: string,
+  tuning?: string,
+): Options {
   const options: Record<string, unknown> = {}
 
   // `condition && options` may give `false`. A 0 may be meant as a revision.
@@ -63,7 +72,7 @@ export function optionsFrom<Options>(given: Options | undefined, checks: Record<
     if (Object.hasOwn(checks, name)) continue
     throw new TypeError(`${call} has no option ${JSON.stringify(name)}.${suggestionFor(name, Object.keys(checks))}`)
   }
-  checkScopes(given, 'options')
+  checkDecisive(given, 'options', tuning)
 
   // An option may be inherited, or a getter of a class.
   for (const name in checks) {
@@ -73,11 +82,35 @@ export function optionsFrom<Options>(given: Options | undefined, checks: Record<
   return options as Options
 }
 
-/** A call without a `prefix` or `table` covers all rows. So one that is named must have a value. */
-export function checkScopes(given: object, argument: string, names = ['prefix', 'table']): void {
-  for (const name of names) {
+/**
+ * The options and fields that select rows, or that guard or end a write, with what they must be. A call without one
+ * does more than the caller has asked for.
+ */
+const DECISIVE = new Map(Object.entries({
+  'a string': 'table guardTable prefix prefix64 start start64 end end64 key key64 value64 column op',
+  'an integer': 'ifRevision revision version created lease',
+  'an array': 'if where on changed guard',
+  'a duration': 'ttl',
+  'a lock': 'lock',
+  'a boolean': 'exists',
+  'a number or a column': 'by',
+  'JSON': 'value',
+}).flatMap(([expected, names]) => names.split(' ').map(name => [name, expected] as const)))
+
+/** Rejects a decisive option or field that is named, but has no value. Only a `value` may be null. */
+export function checkDecisive(given: object, argument: string, except?: string): void {
+  for (const [name, expected] of DECISIVE) {
+    if (!(name in given) || name === except) continue
     const value = (given as Record<string, unknown>)[name]
-    if (name in given && (value ?? null) === null) throw wrongType(`${argument}.${name}`, 'a string', value)
+    const isMissing = value === undefined || (value === null && name !== 'value')
+    if (isMissing) throw wrongType(`${argument}.${name}`, expected, value)
+  }
+}
+
+/** An argument beyond the call's last may be meant as a condition. */
+export function rejectSurplus(given: ArrayLike<unknown>, count: number, call: string): void {
+  for (let at = count; at < given.length; at++) {
+    if (given[at] !== undefined) throw wrongType(`Argument ${at + 1} of ${call}`, 'left out', given[at])
   }
 }
 

@@ -37,10 +37,17 @@ function wellFormed(text: string, argument: string): string {
 /** The text of these does not identify them. That of a `Date` depends on the time zone, and lacks the milliseconds. */
 const AMBIGUOUS = /^(Date|RegExp|Error|Symbol|\w*Array)$/
 
+/** A number beyond 2^53 stands for several integers, so it can't identify anything. */
+export function unrounded<T>(value: T, argument: string): T {
+  if (!Number.isInteger(value) || Number.isSafeInteger(value)) return value
+  throw wrongType(argument, 'a string or a bigint beyond 2^53, where a number is rounded', value)
+}
+
 /** A key or name as text. It may be a number, or an object with a `toString` of its own, such as a URL or an id. */
 export function textFrom(value: unknown, argument: string): string {
   if (typeof value === 'string') return wellFormed(value, argument)
-  if (typeof value === 'bigint' || typeof value === 'boolean' || Number.isFinite(value)) return String(value)
+  if (typeof value === 'bigint' || typeof value === 'boolean') return String(value)
+  if (Number.isFinite(value)) return String(unrounded(value, argument))
   const tag = tagOf(value)
   if (isObject(value) && tag === 'Number') return textFrom(Number(value), argument)
   if (isObject(value) && ('toString' in value || Symbol.toPrimitive in value)) {

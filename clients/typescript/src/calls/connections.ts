@@ -29,14 +29,17 @@ const globalFetch: typeof fetch = (target, init) => {
   return fetch(target, { ...init, dispatcher } as RequestInit)
 }
 
+export type Certificates = string | Uint8Array | readonly (string | Uint8Array)[]
+
 /** The function that sends a client's requests. */
-export function fetchOf(urls: readonly string[], send?: typeof fetch, ca?: string | Uint8Array): typeof fetch {
+export function fetchOf(urls: readonly string[], send?: typeof fetch, ca?: Certificates): typeof fetch {
   // A browser's fetch fails if it is called as a method of another object.
   if (ca === undefined) return (target, init) => (send ?? globalFetch)(target, init)
   if (send) throw new RangeError('A client takes ca or fetch, not both. Give the CA to your fetch.')
   const plain = urls.find(url => /^http:/i.test(url))
   if (plain) throw new RangeError(`With the option ca, a node's URL must begin with https://: ${plain}`)
-  const pem = ArrayBuffer.isView(ca) ? new TextDecoder().decode(ca) : ca as unknown
-  if (typeof pem === 'string' && pem.includes('-----BEGIN CERTIFICATE-----')) return fetchTrusting(pem)
+  const pems = [ca].flat().map((one: unknown) => ArrayBuffer.isView(one) ? new TextDecoder().decode(one) : one)
+  const isPem = (pem: unknown) => typeof pem === 'string' && pem.includes('-----BEGIN CERTIFICATE-----')
+  if (pems.length > 0 && pems.every(isPem)) return fetchTrusting(pems.join('\n'))
   throw new TypeError('options.ca must be the content of a PEM file with a certificate, and not its path.')
 }

@@ -3,7 +3,7 @@ import { hasCode, isOtherHistory } from '../errors.js'
 import type { Schemas } from '../schemas.js'
 import { Balancer, type Reader, type ReadFrom, SURVEY_TIMEOUT } from './balancer.js'
 import { type Attempt, type Call, isWrite, jsonOf, type Reply, targetOf } from './call.js'
-import { fetchOf } from './connections.js'
+import { type Certificates, fetchOf } from './connections.js'
 import { Exchange } from './exchange.js'
 import { Failures } from './failures.js'
 import { hedged, hedgeWrite, suitsHedging } from './hedge.js'
@@ -45,8 +45,8 @@ export interface ClientOptions {
    * The first write may cost an extra request.
    */
   hedgeWrites?: boolean
-  /** In Node.js, the CA certificates to trust in place of the system's: the content of a PEM file such as `ca.crt`. */
-  ca?: string | Uint8Array
+  /** In Node.js, the CA certificates to trust in place of the system's: the content of PEM files such as `ca.crt`. */
+  ca?: Certificates
   /** Replaces the global `fetch`. */
   fetch?: typeof fetch
   /** @internal */

@@ -35,6 +35,11 @@ export class Owner {
     return this.#user
   }
 
+  /** The token of the last request, with which to take that request back after a sign-out. */
+  get lastToken(): string | undefined {
+    return this.#token
+  }
+
   /** The user's current token. It throws `SignedOut` while that user is not signed in. */
   async token(rejected?: string, deadline?: number): Promise<string | undefined> {
     const tokens = this.#tokens

@@ -2,7 +2,7 @@ import { deepEqual, errorToPlainJson, newRxError } from 'rxdb'
 import type { ReplicationOptions, RxCollection, WithDeleted } from 'rxdb'
 import { replicateRxCollection, type RxReplicationState } from 'rxdb/plugins/replication'
 import { Subject } from 'rxjs'
-import { callback, type Checks, flag, optionsFrom, text, unchecked } from '../arguments/options.js'
+import { callback, type Checks, flag, optionsFrom, rejectSurplus, text, unchecked } from '../arguments/options.js'
 import { textFrom } from '../arguments/values.js'
 import { Owner } from '../calls/owner.js'
 import { sleep, within } from '../calls/time.js'
@@ -90,6 +90,9 @@ async function signInOf(owner: Owner): Promise<SignIn | undefined> {
 
 /** Replicates an RxDB collection with the rows of a table. */
 export function replicateRaftCluster<T>(options: RaftClusterReplicationOptions<T>): RaftClusterReplication<T> {
+  // eslint-disable-next-line prefer-rest-params -- Rest parameters would change the public type.
+  rejectSurplus(arguments, 1, 'replicateRaftCluster')
+
   // The adapter treats every document as a JSON object. Only the caller knows its type.
   const checked = optionsFrom(options as unknown as RaftClusterReplicationOptions<Row>, OPTIONS, 'replicateRaftCluster')
   return replicate(checked) as unknown as RaftClusterReplication<T>

@@ -93,7 +93,7 @@ const CALLS = {
     options: ({ table }, o) => table.indexes.drop('i', o),
   },
   'RowSteps.exists': { json: [({ row, run }, v) => run(row.exists([v]))] },
-  'RowSteps.atRevision': { json: [({ row, run }, v) => run(row.atRevision(v))] },
+  'RowSteps.atRevision': { json: [({ row, run }, v) => run(row.atRevision([v]))] },
   'RowSteps.where': {
     textInJson: [({ row, run }, v) => run(row.where(v, 'eq', 1))],
     json: [({ row, run }, v) => run(row.where('c', 'eq', v))],
@@ -332,15 +332,15 @@ for (const [message, call] of [
   ['delete has no option "ttl".', ({ table }) => table.delete('k', { ttl: 1000 })],
   ['patch has no option "lease".', ({ table }) => table.patch('k', {}, { lease: 1 })],
   ['insert has no option "ifRevision".', ({ table }) => table.insert({}, { ifRevision: 0 })],
-  ['row has no option "ifRevision".', ({ table }) => table.row('k', { ifRevision: 3 })],
-  ['row.delete has no option "ifRevision".', ({ row }) => row.delete({ ifRevision: 3 })],
-  ['row.patch has no option "ifRevision".', ({ row }) => row.patch({}, { ifRevision: 3 })],
-  ['row.add has no option "ifRevision".', ({ row }) => row.add('c', 1, { ifRevision: 3 })],
-  ['The options of row.delete must be an object, but is 3.', ({ row }) => row.delete(3)],
-  ['The options of row.where must be an object, but is a string.', ({ row }) => row.where('c', 'ge', 1, 'le', 5)],
+  ['Argument 1 of row.delete must be left out, but is 3.', ({ row }) => row.delete(3)],
+  ['exists must be a boolean, but is undefined.', ({ row }) => row.exists(undefined)],
   [
-    'The options of steps.remove must be an object, but is an object of type Array.',
-    ({ table }) => table.patch('k', steps => steps.remove(['a'], ['b'])),
+    'options.lease must be a string or a bigint beyond 2^53, where a number is rounded, but is 10000000000000000.',
+    ({ kv }) => kv.put('k', 'v', { lease: 1e16 }),
+  ],
+  [
+    'options.headers.If-Match must be a string, but is undefined.',
+    ({ client }) => client.request('DELETE', '/v1/kv/k', { headers: { 'If-Match': undefined } }),
   ],
   [
     'options.where[0] must be a string or [column, op, value], but is an object of type Array.',
@@ -351,7 +351,6 @@ for (const [message, call] of [
     'a POST request has no option "consistency".',
     ({ client }) => client.request('POST', '/v1/txn', { consistency: 'local' }),
   ],
-  ['subscription has no option "prefix".', ({ client }) => client.subscription('jobs', { prefix: 'a/' })],
   ['ttl must be a number, but is undefined.', ({ kv }) => kv.touch('k')],
   ['options.table must be a string, but is undefined.', ({ client }) => first(client.follow({ table: undefined }))],
   ['transaction.then[0].key must be a string, but is undefined.', ({ run }) => run({ op: 'put', key: undefined })],
@@ -389,6 +388,71 @@ for (const prefix of [undefined, null]) {
   })
 }
 
+const inTransaction = transaction => [
+  ({ client }, o) => client.transact(transaction(o)),
+  ({ client }, o) => client.request('POST', '/v1/batch', { body: { items: [transaction(o)] } }),
+]
+const optionsOf = (...names) => names.map(name => CALLS[name].options)
+
+for (const [names, calls] of [
+  ['ifRevision lock', optionsOf('Table.put', 'Table.patch', 'KeyValues.put', 'Rows.delete', 'Rows.touch')],
+  ['lock', optionsOf('Table.insert', 'Table.update', 'Table.define', 'RaftCluster.transact', 'RaftCluster.request')],
+  ['lease ttl', optionsOf('Table.put', 'Table.insert', 'Table.update', 'KeyValues.put', 'RowSteps.put')],
+  ['where start end', optionsOf('Rows.list', 'Rows.page', 'Rows.count')],
+  ['guard guardTable', optionsOf('RaftCluster.lock', 'Elections.campaign')],
+  ['where on changed', [({ jobs }, o) => jobs.define(o)]],
+  ['if', inTransaction(o => o)],
+  ['table revision version created exists column', inTransaction(o => ({ if: [{ key: 'k', ...o }] }))],
+  ['table lease ttl start end by', inTransaction(o => ({ then: [{ op: 'put', key: 'k', ...o }] }))],
+]) {
+  test(`${names.replaceAll(' ', ', ')}: a value is required`, async () => {
+    for (const name of names.split(' ')) {
+      for (const call of calls) {
+        for (const value of [undefined, null]) await check(call, { [name]: value }, undefined, `.${name} must be`)
+      }
+    }
+  })
+}
+
+test('an option that only tunes a call may be undefined', async () => {
+  const { client, table, row, run, sent } = open()
+  await table.put('k', {}, { signal: undefined, timeout: undefined, durability: undefined }, undefined)
+  await locked(client, 'l', { ttl: undefined, wait: undefined })
+  await client.transact({ if: [row.where('c', 'eq', null)], then: [row.put({}), row.add('c')], else: undefined })
+  await run(row.put({}, { ttl: 5, lease: 7 }))
+  const { then } = JSON.parse(sent[4].body)
+  assert.deepEqual(then, [{ op: 'put', table: 't', key: 'k', value: {}, ttl: '5ms', lease: 7 }])
+})
+
+test('every call rejects an argument beyond its last', async t => {
+  const { client, table, kv, leases, elections, jobs, row, sent } = open()
+  const [lock, lease, lead] = [await client.lock('l'), await leases.hold(600_000), await elections.campaign('e', 'a')]
+  const events = jobs.take()
+  const { value: job } = await events.next()
+  t.after(() => Promise.all([lock.release(), lease.revoke(), lead.resign(), events.return()]))
+  const extra = [{}, undefined, undefined, { ifRevision: 0 }]
+  const calls = [
+    () => new RaftCluster(...extra),
+    () => client.as(...extra),
+    () => row.delete(...extra),
+    ...['set', 'remove'].map(name => () => row.patch(steps => steps[name](...extra))),
+    ...[[lock, 'release'], [lease, 'revoke'], [lead, 'proclaim'], [lead, 'resign'], [job, 'again'], [job, 'done']]
+      .map(([object, name]) => () => object[name](...extra)),
+  ]
+  const objects = {
+    Rows: table, Table: table, KeyValues: kv, Indexes: table.indexes, RowSteps: row, RaftCluster: client,
+    Subscription: jobs, Leases: leases, Elections: elections,
+  }
+  for (const [type, name] of Object.keys(CALLS).map(call => call.split('.'))) {
+    if (type !== 'PatchSteps') calls.push(() => objects[type][name](...extra))
+  }
+  sent.length = 0
+  for (const call of calls) {
+    await assert.rejects(async () => (await call()).next(), /^TypeError: Argument \d of .* must be left out/)
+  }
+  assert.deepEqual(sent, [])
+})
+
 test('a count takes the range of a page', async () => {
   const { table, sent } = open()
   await table.count({ prefix: '', order: 'desc', pageSize: 5 })
@@ -399,7 +463,7 @@ test('options may be inherited, null, or the false of a condition', async () => 
   const { table, sent } = open()
   await table.put('k', {}, Object.create({ ttl: 100 }))
   await table.put('k', {}, false)
-  await table.page({ start: undefined, after: null, signal: null })
+  await table.page({ index: undefined, after: null, signal: null })
   assert.deepEqual(sent.map(({ target }) => new URL(target).search), ['?ttl=100ms', '', '?limit=500'])
 })
 

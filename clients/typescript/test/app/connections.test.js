@@ -81,7 +81,7 @@ async function echo(request, response) {
 }
 
 test('a client and its views trust the option ca', { skip }, async context => {
-  const client = new RaftCluster({ nodes: await start(context, echo), ca: Buffer.from(ca) })
+  const client = new RaftCluster({ nodes: await start(context, echo), ca: [pem, Buffer.from(ca)] })
   const first = await client.kv.put('k', 'é')
   await new Promise(setImmediate)
   const second = await client.as('ada').request('DELETE', '/v1/x', { body: 'é' })
@@ -139,7 +139,9 @@ for (const [name, options] of [['', {}], [', with the option ca', { ca: pem }]])
 }
 
 test('the option ca is never ignored', { skip }, () => {
-  assert.throws(() => new RaftCluster({ nodes: 'https://a', ca: 'certs/ca.crt' }), /not its path/)
+  for (const wrong of ['certs/ca.crt', [ca, 'certs/ca.crt'], []]) {
+    assert.throws(() => new RaftCluster({ nodes: 'https://a', ca: wrong }), /not its path/)
+  }
   assert.throws(() => new RaftCluster({ nodes: 'https://a', ca, fetch }), /not both/)
   assert.throws(() => new RaftCluster({ nodes: ['https://a', 'http://b'], ca }), /must begin with https/)
 })

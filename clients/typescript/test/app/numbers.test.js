@@ -41,6 +41,7 @@ for (const [text, value] of [
   ['-1234567890123456789', -1234567890123456789n],
   ['1234567890123456800', 1234567890123456800n],
   ...['33.333333333333333333333333333', '9007199254740993.0', '12345678.123456789', '1e400', '-1E-400'].map(raw),
+  raw('1.23456789012e20'),
 ]) {
   test(`${text} is read and written exactly`, async () => {
     const row = `{"n":[${text}]}`
@@ -56,6 +57,15 @@ for (const [text, value] of [
     for (const { body, query } of sent.slice(1)) assert.ok((body ?? query.where).includes(`[${text}]`), body)
   })
 }
+
+test('a long integer is written with the digits of its double', async () => {
+  const { table, sent } = openWith('{}')
+  await table.put('k', { n: 2 ** 60, list: [-(2 ** 60), 1e21] })
+  await table.update('k', () => ({ n: 2 ** 60 }))
+  await table.count({ where: [['n', 'eq', 2 ** 60]] })
+  assert.deepEqual(await READS.get(openWith(sent[0].body)), { n: 2n ** 60n, list: [-(2n ** 60n), 1e21] })
+  assert.deepEqual([sent[2].body, sent[3].query.where], [`{"n":${2n ** 60n}}`, `n:eq:${2n ** 60n}`])
+})
 
 test('trailing zeros do not make a number inexact', async () => {
   const it = openWith('{"a": 1.500000000000000000000, "b": 0.000000000000000000, "c": 1.0e019, "d": 12345678901234567}')

@@ -60,6 +60,19 @@ for (const [kind, [hold, release]] of Object.entries(HOLDS)) {
   })
 }
 
+test('a lock that is granted after its waiter\'s sign-out is released', async () => {
+  let user = 'ada'
+  const release = Promise.withResolvers()
+  const { client, sent } = open(request => {
+    if (request.line === 'DELETE /v1/locks/job') release.resolve(request)
+    user = 'bob'
+    return granted()
+  }, { currentToken: () => jwt(user) })
+  await assert.rejects(client.lock('job'), { code: 'signed-out', outcome: 'not-applied' })
+  const { query, headers } = await release.promise
+  assert.deepEqual([query.owner, headers.authorization], [sent[0].query.owner, `Bearer ${jwt('ada')}`])
+})
+
 test('a replayed lease is renewed before it is trusted', async () => {
   const respond = ({ line }) => line === RENEWAL ? problem(404, 'lease-absent') : granted({ 'Raft-Replayed': 'true' })
   const { client, sent } = open(respond)

@@ -46,7 +46,8 @@ const time = '2027-03-01T00:00:00.000Z'
 export const SAMPLES = [
   ...['a', 'a/b ?#%+é😀', '\ufeff\u0000\ufffd'].map(text),
   { ...text('12'), number: 12 },
-  ...[42, 4.5, 2 ** 53].map(number),
+  ...[42, 4.5, 2 ** 53 - 1].map(number),
+  { value: 2 ** 53, json: 2 ** 53, number: 2 ** 53 },
   { value: 7n, text: '7', json: 7, number: 7 },
   { value: true, text: 'true', json: true },
   { value: Object('boxed'), text: 'boxed', json: 'boxed' },
