@@ -32,6 +32,11 @@ internal static class JsonErrorText
         {
             what = "most likely a byte-order mark, as in a file that was concatenated from several";
         }
+        else if (what.Contains("' is an invalid JSON literal", StringComparison.Ordinal))
+        {
+            // The parser would quote all that follows, with its line breaks.
+            what = "found a word without quotes; JSON allows only true, false and null";
+        }
 
         return malformed is { LineNumber: { } line, BytePositionInLine: { } position }
             ? string.Create(CultureInfo.InvariantCulture, $"line {line + 1}, byte {position + 1}, is not JSON: {what}")

@@ -193,7 +193,9 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
             );
         }
 
-        return _column.ColumnOf(kind, rows);
+        // A later write has its key anyway, and need not repeat it.
+        var column = _column.ColumnOf(kind, rows);
+        return column with { Nullable = column.Nullable || isKey };
     }
 
     /// <summary>The column's decimal mark, given those that the file shows; null if it stays in doubt.</summary>
