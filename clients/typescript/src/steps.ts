@@ -18,8 +18,8 @@ export class RowSteps<T> {
   }
 
   exists(exists = true): Schemas['Condition'] {
-    if (arguments.length > 0 && arguments[0] === undefined) throw wrongType('exists', 'a boolean', undefined)
     rejectSurplus(arguments, 1, 'row.exists')
+    if (arguments.length > 0 && arguments[0] === undefined) throw wrongType('exists', 'a boolean', undefined)
     return { ...this.#address, exists: checkJson(exists, 'exists') }
   }
 
@@ -48,9 +48,10 @@ export class RowSteps<T> {
   }
 
   add(column: keyof T & string, by: number): Schemas['Operation'] {
+    rejectSurplus(arguments, 2, 'row.add')
+
     // Only an amount that is left out means 1.
     if (arguments.length > 1 && (by as unknown) === undefined) throw wrongType('by', 'a number', by)
-    rejectSurplus(arguments, 2, 'row.add')
     const amount = arguments.length > 1 && checkJson({ by }, 'add')
     return { op: 'add', ...this.#address, column: textInJsonFrom(column, 'column'), ...amount }
   }

@@ -94,7 +94,7 @@ const DECISIVE = new Map(Object.entries({
   'a lock': 'lock',
   'a boolean': 'exists',
   'a number or a column': 'by',
-  'JSON': 'value',
+  JSON: 'value',
 }).flatMap(([expected, names]) => names.split(' ').map(name => [name, expected] as const)))
 
 /** Rejects a decisive option or field that is named, but has no value. Only a `value` may be null. */

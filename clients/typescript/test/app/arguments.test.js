@@ -440,8 +440,15 @@ test('every call rejects an argument beyond its last', async t => {
       .map(([object, name]) => () => object[name](...extra)),
   ]
   const objects = {
-    Rows: table, Table: table, KeyValues: kv, Indexes: table.indexes, RowSteps: row, RaftCluster: client,
-    Subscription: jobs, Leases: leases, Elections: elections,
+    Rows: table,
+    Table: table,
+    KeyValues: kv,
+    Indexes: table.indexes,
+    RowSteps: row,
+    RaftCluster: client,
+    Subscription: jobs,
+    Leases: leases,
+    Elections: elections,
   }
   for (const [type, name] of Object.keys(CALLS).map(call => call.split('.'))) {
     if (type !== 'PatchSteps') calls.push(() => objects[type][name](...extra))
