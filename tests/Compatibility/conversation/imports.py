@@ -24,8 +24,8 @@ FILES = {
     "unstated escapes": ("--key id", "id\tname\n1\t\\N\n"),
     "PostgreSQL's escapes": ("--key id --escapes backslash", "id\tname\n1\t\\N\n2\ta\\nb\n"),
     "local times": ("--key id --time-zone +01:00 --date-order dmy", "id,at\n1,01.03.2001 10:00\n2,02.03.2001\n"),
-    "combined and repeated keys": ("--key year,part", "year,part,n\n2001,a/b,1\n2001,c,2\n2001,c,3\n"),
-    "keys that must be unique": ("--key id --unique-keys", "id,n\n1,1\n1,2\n"),
+    "combined and repeated keys": ("--key year,part --last-wins", "year,part,n\n2001,a/b,1\n2001,c,2\n2001,c,3\n"),
+    "keys that must be unique": ("--key id", "id,n\n1,1\n1,2\n"),
     "generated keys": ("--generate-keys number", "First Name,Price (€)\nAda,1\nBen,2\n"),
     "a row that is too long": ("--key id", "id,n\n1,1\n2,2,2\n"),
 }

@@ -40,8 +40,19 @@ def load() -> Recording:
     return [json.loads(line) for line in lzma.decompress(RECORDING.read_bytes()).splitlines()]
 
 
+def upgraded_import(words: list[str]) -> list[str]:
+    # The parts of a combined key have always stayed columns.
+    key = words[words.index("--key") + 1]
+    added = [] if "," in key else ["--skip-column", key]
+    added += [] if "--guard" in words else ["--guard", "formulas"]
+    added += [] if "--unique-keys" in words else ["--last-wins"]
+    return [word for word in words if word != "--unique-keys"] + added
+
+
 def upgraded(step: Step, recorded: dict[str, Any]) -> Step:
-    """Takes the upgrade step for dropping or narrowing columns, so that the later answers can be compared."""
+    """Takes the upgrade steps for columns and imports, so that the later answers can be compared."""
+    if {"import", "--create", "--key"} <= set(step.get("command", [])):
+        return step | {"command": upgraded_import(step["command"])}
     if "--or-change" in step.get("command", []) and recorded.get("exit") == 0:
         return step | {"command": [*step["command"], "--yes"]}
     was_refused = recorded.get("status") == 409 and recorded["body"].get("field") == "columns"
