@@ -130,6 +130,7 @@ internal static class Raftctl
         help.Aliases.Remove("/h");
         help.Aliases.Remove("/?");
         ExampleHelp.Extend(root, terminal);
+        EmptyNames.RejectIn(root);
         IdempotencyKeyOption.Extend(root, path: "");
         // The help lists an argument's completions too, and must not ask a cluster for them.
         if (completes)

@@ -22,7 +22,7 @@ internal static class Overview
                 ("append", "Add text to the end of a value"),
                 ("txn", "Run several operations as one transaction"),
                 ("import", "Load rows from CSV or JSON, or copy a running etcd"),
-                ("export", "Write the rows of a table as CSV or JSON"),
+                ("export", "Write the rows of a table as CSV, JSON or a workbook"),
             ]
         ),
         (

@@ -61,7 +61,7 @@ internal static class OptionWords
             }
             else if (value is null && option.Arity.MinimumNumberOfValues > 0 && next is not (null or "--"))
             {
-                if (Find(options, Split(next).Name) is not null)
+                if (Find(options, Split(next).Name) is not null || LooksLikeOption(next))
                 {
                     error ??= $"{name} needs a value. If '{next}' is that value, write '{name}={next}'.";
                 }
@@ -81,6 +81,9 @@ internal static class OptionWords
     /// <summary>The number of words after <c>--</c>. They are a command's last arguments.</summary>
     internal static int CountAfterDashes(ParseResult parsed) =>
         parsed.Tokens.SkipWhile(static word => word.Type != TokenType.DoubleDash).Skip(1).Count();
+
+    private static bool LooksLikeOption(string word) =>
+        word is ['-', '-', >= 'a' and <= 'z', ..] or ['-', >= 'a' and <= 'z'];
 
     private static (string Name, string? Value) Split(string word) =>
         word.AsSpan().IndexOfAny('=', ':') is >= 0 and var at ? (word[..at], word[(at + 1)..]) : (word, null);

@@ -80,6 +80,7 @@ internal sealed class Utf8Text : SequentialStream
             [(byte)'P', (byte)'K', 3, 4, ..] => "is a workbook or a ZIP archive: save it as CSV, or unpack it",
             [not 0, 0, ..] or [0, not 0, ..] when stated is null or { IsSingleByte: true } =>
                 $"{TextFile.Unmarked}: specify --encoding {(start[0] == 0 ? "utf-16be" : "utf-16")}",
+            _ when stated is { IsSingleByte: true } && MixOf(file, start) is { } mix => mix,
             _ when stated is { IsSingleByte: true } && IsUtf8BeyondAscii(start) =>
                 $"is UTF-8, and not {stated.WebName}: leave out --encoding",
             _ => null,
@@ -129,6 +130,41 @@ internal sealed class Utf8Text : SequentialStream
             is not OperationStatus.InvalidData
         && characters < bytes;
 
+    /// <summary>Describes a file with lines in UTF-8 and lines in another encoding; null for any other.</summary>
+    /// <param name="file">The file, which keeps its position.</param>
+    /// <param name="start">What is examined instead if the file is a pipe.</param>
+    private static string? MixOf(Stream file, byte[] start)
+    {
+        using var lines = new MemoryStream(start, 0, start.AsSpan().LastIndexOf((byte)'\n') + 1);
+        var bytes = file.CanSeek ? file : lines;
+        var position = bytes.Position;
+        bytes.Position = 0;
+        using var text = new StreamReader(bytes, Encoding.Latin1, false, BufferSize, leaveOpen: true);
+        long? utf8 = null;
+        long? other = null;
+        for (var number = 1L; (utf8 is null || other is null) && text.ReadLine() is { } line; number++)
+        {
+            var octets = Ascii.IsValid(line) ? [] : Encoding.Latin1.GetBytes(line);
+            if (!Utf8.IsValid(octets))
+            {
+                other ??= number;
+            }
+            else if (Encoding.UTF8.GetString(octets).Any(IsCommon))
+            {
+                utf8 ??= number;
+            }
+        }
+
+        bytes.Position = position;
+        return utf8 is null || other is null
+            ? null
+            : $"mixes encodings: line {utf8} is UTF-8 and line {other} is not. Mend line {other} and any like it";
+
+        // Other encodings form rare letters by chance, as windows-1252 does with the end of NESTLÉ®.
+        static bool IsCommon(char letter) =>
+            letter is (>= '\u00A0' and <= '\u017F') or (>= '\u0391' and <= '\u045F') or >= '\u0800';
+    }
+
     private void Encode(int count) =>
         _unread = _bytes.AsMemory(0, _encoder.GetBytes(_characters.AsSpan(0, count), _bytes, flush: false));
 
@@ -142,8 +178,10 @@ internal sealed class Utf8Text : SequentialStream
 
     private InvalidDataException WrongEncoding(DecoderFallbackException invalid) =>
         new(
-            $"{TextFile.Describe(invalid, _file, _text.CurrentEncoding)}: specify the file's encoding, as in "
-                + "--encoding windows-1252",
+            _text.CurrentEncoding is UTF8Encoding && MixOf(_file, []) is { } mix
+                ? $"the file {mix}. Only a file in an encoding such as shift_jis or gbk needs --encoding instead"
+                : $"{TextFile.Describe(invalid, _file, _text.CurrentEncoding)}: specify the file's encoding, as in "
+                    + "--encoding windows-1252",
             invalid
         );
 }

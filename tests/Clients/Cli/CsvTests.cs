@@ -52,7 +52,7 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("Title\nkey,name,people\n1,\"a\nb\",1\n\n2,b,many\n", "'2' on line 6", "people has 'many'")]
     [InlineData("key;name;people\n1;a;7,500\n", "line 2", "--decimal")]
     [InlineData("key;name;people\n1;a;1.234\n", "line 2", "--decimal")]
-    [InlineData("key,name,people\n1,a,1\n2,b\n", "line 3", "2 of the header's 3 cells")]
+    [InlineData("key,name,people\n1,a,1\n2,b\n", "line 3", "2 of 3 cells: --skip-refused")]
     [InlineData("key,name,people\n1,a,1,5\n", "line 2", "has no heading")]
     [InlineData("key,name,people\n1,a \"b,1\",\n", "line 2", "a quote")]
     [InlineData("key,name,people\n1,a,1\n2,\"b,1\n", "line 3", "a quote")]
@@ -120,7 +120,7 @@ public sealed class CsvTests : IAsyncLifetime
         await RunAsync($"import {file} --table t --key id --create");
 
         Assert.Contains(
-            "id:number zip:string people:number? capital:boolean at:time day:string tags:array mixed:any none:string?",
+            "id:number? zip:string people:number? capital:boolean at:time day:string tags:array mixed:any none:string?",
             prompt.Error,
             StringComparison.Ordinal
         );
@@ -270,7 +270,13 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("id,x\n1.0,a", "--key id", "1|id=1.0|x=a")]
     [InlineData("key\tx\n1\t\\N\n2\t\"a\\nb\\\\N\n3\t", "--escapes backslash", "1|x=null 2|x=\"a\nb\\N 3|x=")]
     [InlineData("key\tx\n1\tC:\\new", "", "1|x=C:\\new")]
-    [InlineData("key,x\n1,NA\n2,\"NA\"", "--null NA", "1|x=null 2|x=NA")]
+    [InlineData("key,x\n1,NA\n2,\"NA\"", "--null NA", "1|x=null 2|x=null")]
+    [InlineData("\"key\",\"n\"\n\"1\",\"5\"\n\"2\",\"-999\"", "--null=-999", "1|n=5 2|n=null")]
+    [InlineData("a\tb\n1\t\"x\" C:\\new\\'", "--key a --escapes literal", "1|a=1|b=\"x\" C:\\new\\'")]
+    [InlineData("\na,4\nb,3", "--key #1 --header-line 0", "a|column_1=a|column_2=4 b|column_1=b|column_2=3")]
+    [InlineData("onset,length,0,1\n5,6,a,1", "--key #1", "5|onset=5|length=6|0=a|1=1")]
+    [InlineData("Title,,\nid,x,n\na,b,1", "--key #1", "a|id=a|x=b|n=1")]
+    [InlineData("[{\"id\":\"a\"},{\"id\":\"b\"}]", "--key id", "a|id=a b|id=b")]
     [InlineData("key,x\n1,'=1", "", "1|x==1")]
     [InlineData("key,x\n1,'=1", "--guard none", "1|x='=1")]
     [InlineData("id,x\n1,'=1", "--key id", "1|id=1|x='=1")]
@@ -298,6 +304,9 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData(',', "52.88%|0|-", "number?", "52.88|0|null")]
     [InlineData(';', "1.150|1,5|1.219,90", "number", "1150|1.5|1219.90")]
     [InlineData(',', "5|unknown|7", "any", "5|unknown|7")]
+    [InlineData(',', "5|#N/A|unknown|7", "any?", "5|null|unknown|7")]
+    [InlineData(',', "00600|NA|10115", "string?", "00600|null|10115")]
+    [InlineData(',', "900|07.5", "number", "900|7.5")]
     [InlineData(',', "true|NA|FALSE", "boolean?", "True|null|False")]
     [InlineData(',', "2027-03-01T11:00:00+01:00|NaT", "time?", "2027-03-01T10:00:00.000000Z|null")]
     [InlineData(',', "NO|NA|7", "string", "NO|NA|7")]
@@ -334,7 +343,7 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,x\nA,5\nTotal:,5", "", "row of totals")]
     [InlineData("key,x\n1,5\n2,about 6\n3,7", "", "--column 'x:string'")]
     [InlineData("key,x\n1,2\n2,0\n3,\"2,2\"", "", "--column 'x:string'")]
-    [InlineData("key,x,y\n1,\"128,256\",1.5", "", "--decimal")]
+    [InlineData("id,x,y\n1,\"128,256\",1.5", "--key id", "--decimal")]
     [InlineData("key,x,y\n1,\"91,267\",1.5\n2,40760,2", "", "--decimal")]
     [InlineData("key,x\n1,$5\n2,€5", "", "another unit")]
     [InlineData("key,start_date\n1,45292", "", "serial date")]
@@ -348,7 +357,17 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,x\n1,01/02/27", "--time-zone UTC --date-order dmy", "century")]
     [InlineData("key,x\n1,2027-03-28 02:30", "--time-zone Europe/Oslo", "does not exist in Europe/Oslo")]
     [InlineData("key,x\n1,2027-10-31 01:30", "--time-zone Europe/Dublin", "twice")]
-    [InlineData("""{"id":"a","n":1}""", "--key id", "the file is JSON")]
+    [InlineData("{\"a\":1}\n{\"a\":2}", "--generate-keys number --null x", "--null applies only to CSV")]
+    [InlineData("```json\n[{\"a\":1}]\n```", "--generate-keys number", "--format csv")]
+    [InlineData("A-1,red\nA-2,blue\nA-3,red", "--generate-keys number", "--header-line 0")]
+    [InlineData("Ada,NA\nBen,40\nCy,50", "--generate-keys number", "--header-line 0")]
+    [InlineData("Ada,unknown,1\nBen,40,2\nCy,50,3", "--generate-keys number", "--header-line 0")]
+    [InlineData("Ada,ada@example.org\nBen,ben@example.org", "--generate-keys number", "--header-line 0")]
+    [InlineData(",name,\nx,Ada,London\ny,Ben,Paris", "--generate-keys number", "may be line 1")]
+    [InlineData(",price,\nAAPL,100,1\nIBM,90,2", "--generate-keys number", "may be line 1")]
+    [InlineData("a,1\nb", "--generate-keys number --header-line 0", "line 2")]
+    [InlineData("key\tx\n1\t\"x\" y", "", "--escapes literal")]
+    [InlineData("key,x\n'k00,'00600", "", "--guard all")]
     public async Task Ambiguous_file_creates_no_table(string csv, string options, string why)
     {
         var prompt = await RunAsync($"import {FileOf(csv)} --table t --create {options}", ExitCodes.Usage);
@@ -411,6 +430,81 @@ public sealed class CsvTests : IAsyncLifetime
         await RunAsync($"import {FileOf("key,a,b,n\n007,3/4,+47 5,-1")} --table t --create");
 
         Assert.Equal(csv, (await RunAsync($"row list t --csv {options}")).Out);
+    }
+
+    [Theory]
+    [InlineData("string", """ "$5"|"$6" """)]
+    [InlineData("string", """ "5%"|"1,234" """)]
+    [InlineData("string", """ "1,234"|"2,345.5" """)]
+    [InlineData("string", """ "12"|"NA"|"7" """)]
+    [InlineData("string", """ "true"|"false" """)]
+    [InlineData("string", """ "+7"|"-1" """)]
+    [InlineData("string", """ "'007"|"x" """)]
+    [InlineData("string", """ "2027-03-01T11:00:00+01:00" """)]
+    [InlineData("any", """ 1|"NA"|2|""|3 """)]
+    [InlineData("any", """ "a"|"about 5"|true|7 """)]
+    [InlineData("number", "1|2")]
+    public async Task Export_comes_back_through_create(string type, string values)
+    {
+        await RunAsync($"table create a -c x:{type}");
+        foreach (var (at, value) in values.Split('|').Index())
+        {
+            var path = $"/v1/tables/a/rows/{(at == 0 ? "Total" : $"A{at}")}";
+            Assert.Equal(201, (await _node.SendAsync("PUT", path, $$"""{"x":{{value}} }""")).Status);
+        }
+
+        await RunAsync($"import {FileOf((await RunAsync("export a --format csv")).ExactOut)} --table b --create");
+
+        Assert.Equal(await RowsAsync("a"), await RowsAsync("b"));
+    }
+
+    [Theory]
+    [InlineData("id,n\n1,5\n2,NA\n3,lost\n4,6")]
+    [InlineData("""{"id":1,"n":5} {"id":2,"n":"NA"} {"id":3,"n":"lost"} {"id":4,"n":6}""")]
+    public async Task Marker_among_numbers_is_null_also_in_a_second_import(string text)
+    {
+        foreach (var option in (string[])["--create", ""])
+        {
+            await RunAsync($"import {FileOf(text)} --table t --key id {option}");
+
+            Assert.Equal("1|id=1|n=5 2|id=2|n=null 3|id=3|n=lost 4|id=4|n=6", await CellsAsync());
+        }
+    }
+
+    [Theory, InlineData(""), InlineData("--time-zone UTC")]
+    public async Task File_that_is_named_JSON_is_CSV_only_by_format(string option)
+    {
+        var file = Path.ChangeExtension(FileOf("name\nAda"), "json");
+        File.Move(Path.ChangeExtension(file, "csv"), file);
+        var import = $"import {file} --table t --create --key name {option}";
+
+        Assert.Contains("--format csv", (await RunAsync(import, ExitCodes.Usage)).Error, StringComparison.Ordinal);
+        await RunAsync($"{import} --format csv");
+
+        Assert.Equal("Ada|name=Ada", await CellsAsync());
+    }
+
+    [Theory, InlineData(""), InlineData("--encoding windows-1252")]
+    public async Task File_that_mixes_encodings_names_the_line_to_mend(string option)
+    {
+        var file = FileOf("key,x\n1,Zo\u00C3\u00AB\n2,Zo\u00EB\n", Encoding.Latin1);
+
+        var prompt = await RunAsync($"import {file} --table t --create {option}", ExitCodes.Usage);
+
+        Assert.Contains("line 2 is UTF-8 and line 3 is not", prompt.Error, StringComparison.Ordinal);
+    }
+
+    [Theory, InlineData("uuid", "Delete the written rows"), InlineData("number", "again with --replace")]
+    public async Task Advice_after_a_stop_fits_the_generated_keys(string keys, string advice)
+    {
+        await RunAsync("table create t -c x:string");
+        await _node.IndexAsync("i", unique: true, "x");
+        var prompt = new Prompt { Endpoints = _node.Self.Url.AbsoluteUri };
+
+        var exitCode = await prompt.RunAsync("import", FileOf("x\na\na"), "--table", "t", "--generate-keys", keys);
+
+        Assert.NotEqual(ExitCodes.Ok, exitCode);
+        Assert.Contains(advice, prompt.Error, StringComparison.Ordinal);
     }
 
     private async Task<string> CellsAsync() =>

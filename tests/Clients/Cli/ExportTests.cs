@@ -122,8 +122,7 @@ public sealed class ExportTests : IAsyncLifetime
 
         Assert.All(
             [first.Error, second.Error],
-            static said =>
-                Assert.Contains(": id:number zip:string share:number? at:time?", said, StringComparison.Ordinal)
+            static said => Assert.Matches(@": id:number\?? zip:string share:number\? at:time\?", said)
         );
         Assert.Equal(await RowsAsync("tables/t/rows"), await RowsAsync("tables/u/rows"));
     }

@@ -86,7 +86,7 @@ public sealed class JsonImportTests : IAsyncLifetime
         """1={"id":1,"xml:lang":"en"}"""
     )]
     [InlineData("""{"key":"a","value":{"x":1}} {"key":"b","value":{}}""", "", "without columns", """a={"x":1} b={}""")]
-    [InlineData("[id],x\n1,a", "--key [id]", "[id]:number x:string", """1={"[id]":1,"x":"a"}""")]
+    [InlineData("[id],x\n1,a", "--key [id]", "[id]:number? x:string", """1={"[id]":1,"x":"a"}""")]
     public async Task File_or_pipe_creates_a_table_with_every_value(
         string json,
         string options,

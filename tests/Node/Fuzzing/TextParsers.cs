@@ -112,7 +112,7 @@ internal static class TextParsers
         var cell = Encoding.UTF8.GetString(input);
         Assert.All(
             Enum.GetValues<CsvGuard>(),
-            guard => Assert.Equal(cell, CsvCell.Unguard(CsvCell.Unquote(CsvCell.Write(cell, guard), ',')!, guard))
+            guard => Assert.Equal(cell, CsvCell.Unguard(CsvCell.Unquote(CsvExport.Write(cell, guard), ',')!, guard))
         );
         var options = (input.Length % 3) switch
         {
@@ -127,7 +127,7 @@ internal static class TextParsers
         };
         try
         {
-            var (table, chosen) = await CsvProposal.ReadAsync(await OpenAsync(), options, default);
+            var (table, chosen) = await CsvProposal.ReadAsync(await OpenAsync(), null, options, default);
             var reader = new CsvReader(await OpenAsync(), table, chosen, static () => Task.FromResult(false));
             await foreach (var row in reader.ReadAsync(default).Where(static row => row.Error is null))
             {

@@ -24,7 +24,7 @@ internal sealed class ColumnProposal(string name)
     private static readonly HashSet<string> _markers = new(
         [
             "",
-            .. @"NA N/A N.A. <NA> NaN NaT NULL None nil \N - -- --- – — . .. ... … ?".Split(' '),
+            .. @"NA N/A N.A. <NA> NaN NaT NULL None nil \N - '- -- --- – — . .. ... … ?".Split(' '),
             .. "#N/A #NULL! #DIV/0! #VALUE! #REF! #NUM! #NAME?".Split(' '),
         ],
         StringComparer.OrdinalIgnoreCase
@@ -34,8 +34,10 @@ internal sealed class ColumnProposal(string name)
 
     internal static bool IsMarker(string text) => text.Length < 16 && _markers.Contains(text.Trim());
 
-    internal static bool TakesMarkers(Column column) =>
-        column is { Type: ColumnType.Number or ColumnType.Boolean } or { Format: Column.TimeFormat };
+    /// <summary>Whether markers are null in a column. Text that the user has declared keeps them.</summary>
+    internal static bool TakesMarkers(Column column, CsvOptions options) =>
+        column is { Type: ColumnType.Number or ColumnType.Boolean } or { Format: Column.TimeFormat }
+        || (column.Nullable && (options.Creates || column.Type is ColumnType.Any) && options.IsNumeric(column));
 
     internal static CellKind KindOf(string text) =>
         IsMarker(text) ? CellKind.Marker
@@ -85,7 +87,9 @@ internal sealed class ColumnProposal(string name)
         };
         return column with
         {
-            Nullable = _counts.Sum() < rows || (kind is not CellKind.Text && CountOf(CellKind.Marker) > 0),
+            Nullable =
+                _counts.Sum() < rows
+                || ((kind is not CellKind.Text || IsMostly(CellKind.Number)) && CountOf(CellKind.Marker) > 0),
         };
     }
 }

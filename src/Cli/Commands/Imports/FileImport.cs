@@ -20,6 +20,9 @@ internal sealed class FileImport(
 
     private bool Creates => options.Creates && plan.HasColumns && _existing is null;
 
+    // Only the whole file shows whether "NA" stands among numbers there.
+    private bool HasUntypedColumn => _existing?.Columns?.Any(static each => each.Type is ColumnType.Any) is true;
+
     /// <summary>Imports the rows that a program has exported. A null format is detected from the rows.</summary>
     internal async Task<int> ExportAsync(ImportFormat? format)
     {
@@ -39,16 +42,17 @@ internal sealed class FileImport(
             return failed;
         }
 
-        var (table, chosen) = _existing is null
-            ? await ReadAheadAsync(text => CsvProposal.ReadAsync(text, options, context.Cancellation))
-            : (_existing, options);
+        var (table, chosen) =
+            _existing is null || options.Creates || HasUntypedColumn
+                ? await ReadAheadAsync(text => CsvProposal.ReadAsync(text, _existing, options, context.Cancellation))
+                : (_existing, options);
         return await ImportAsync(text => new CsvReader(text, table, chosen, MayLoseValuesAsync), table, null);
     }
 
     private async Task<int> JsonAsync(Func<Stream, TableDefinition, IImportReader> readerOf)
     {
         var (table, proposal) = (_existing ?? new TableDefinition(), new JsonProposal(options));
-        if (Creates)
+        if (Creates || (options.MakesKeys && HasUntypedColumn))
         {
             table = await ReadAheadAsync(async text =>
             {
@@ -60,8 +64,9 @@ internal sealed class FileImport(
                     }
                 }
 
-                return proposal.Decide();
+                return _existing ?? proposal.Decide();
             });
+            options = options with { Numeric = proposal.Numeric };
         }
 
         return await ImportAsync(text => readerOf(text, table), table, proposal.WhyNoColumns);

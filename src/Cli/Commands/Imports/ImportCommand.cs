@@ -57,11 +57,12 @@ internal sealed class ImportCommand
     {
         _command = new Command(
             "import",
-            "Imports rows from CSV with a header, from a JSON array of objects, or from NDJSON.\n\n"
+            "Imports rows from CSV, from a JSON array of objects, or from NDJSON.\n\n"
                 + "JSON needs --key or --generate-keys, unless it is the output of 'raftctl export', 'raftctl list "
                 + "--json', 'etcdctl get --prefix -w json' or 'consul kv export'.\n"
                 + "The input is checked to its end before anything is written. A doubtful cell or a repeated key stops "
-                + "the import. If it is interrupted, run it again.\n\n"
+                + "the import.\nIf it is interrupted, run it again. With --generate-keys number, add --replace; "
+                + "with uuid, delete the written rows first.\n\n"
                 + "With --from-etcd it copies a running etcd instead, with its leases, and follows its changes. It "
                 + "takes ETCDCTL_CACERT, ETCDCTL_CERT,\n"
                 + "ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD as etcdctl does."
@@ -104,11 +105,6 @@ internal sealed class ImportCommand
         }
 
         var stated = result.Given(_format);
-        if (stated is not (null or ImportFormat.Csv) && _csvOptions.FirstIn(result, onlyForCsv: true) is { } forCsv)
-        {
-            result.AddError($"{forCsv.Name} applies only to CSV, but --format specifies another format.");
-        }
-
         if (stated is ImportFormat.Raftctl or ImportFormat.Etcd or ImportFormat.Consul && _csvOptions.MakesKeys(result))
         {
             result.AddError("An export has its own keys: omit --format, or --key and --generate-keys.");
@@ -143,7 +139,17 @@ internal sealed class ImportCommand
         using var source = new ImportSource(name, input);
         var options = _csvOptions.From(parsed);
         var format = parsed.GetValue(_format);
-        var isCsv = format is null ? await LooksLikeCsvAsync(context, source) : format is ImportFormat.Csv;
+        var isCsv = format is null
+            ? await source.IsCsvAsync(_csvOptions.FirstIn(parsed.CommandResult) is not null, context.Cancellation)
+            : format is ImportFormat.Csv;
+        if (!isCsv && _csvOptions.FirstIn(parsed.CommandResult, onlyForCsv: true) is { Name: var option })
+        {
+            throw new ArgumentException(
+                $"{option} applies only to CSV, but the file's name, its start or --format says that it is not CSV: "
+                    + "omit the option, or specify --format csv."
+            );
+        }
+
         var plan = new ImportPlan(
             parsed.GetValue(_table),
             parsed.GetValue(_prefix) ?? "",
@@ -154,6 +160,7 @@ internal sealed class ImportCommand
         )
         {
             Batches = isCsv || options.MakesKeys || parsed.GetValue(_batch),
+            Generated = options.Generated,
         };
 
         // JSON is either any objects, whose keys the options give, or the export of a store, which has its own keys.
@@ -161,13 +168,5 @@ internal sealed class ImportCommand
         return isCsv ? await import.CsvAsync()
             : options.MakesKeys ? await import.ObjectsAsync()
             : await import.ExportAsync(format is ImportFormat.Json or ImportFormat.Ndjson ? null : format);
-    }
-
-    /// <summary>Without <c>--format</c>, an option that applies only to CSV decides, and otherwise the file.</summary>
-    private async Task<bool> LooksLikeCsvAsync(CommandContext context, ImportSource source)
-    {
-        var given = context.Parsed.CommandResult;
-        return _csvOptions.FirstIn(given, onlyForCsv: true) is not null
-            || await source.IsCsvAsync(_csvOptions.FirstIn(given) is not null, context.Cancellation);
     }
 }

@@ -23,6 +23,8 @@ internal sealed record ImportPlan(
     /// <summary>Whether rows share transactions, and so revisions.</summary>
     internal bool Batches { get; init; }
 
+    internal GeneratedKeys? Generated { get; init; }
+
     internal bool HasColumns => Table is not null and not "kv";
 
     /// <summary>

@@ -38,14 +38,12 @@ internal sealed class ImportReader(Stream file, ImportFormat? format, ExportedFi
         var isDecided = false;
         await foreach (var record in _records.ReadAsync(cancellation))
         {
-            if (isDecided)
+            uncertain.Add(record);
+            if (!isDecided)
             {
-                yield return Read(record);
-                continue;
+                _detector.Observe(record);
             }
 
-            _detector.Observe(record);
-            uncertain.Add(record);
             if (uncertain.Count == MaxUncertain)
             {
                 _detector.Decide();
@@ -140,15 +138,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format, ExportedFi
     {
         if (row.TryGetProperty("value64", out _))
         {
-            return Bytes(row, "value64") is { } bytes
-                ? imported with
-                {
-                    Value = bytes,
-                }
-                : imported with
-                {
-                    Error = "its value64 is not valid base64",
-                };
+            return WithBytes(imported, row, "value64", "raftctl");
         }
 
         if (!row.TryGetProperty("value", out var value))
@@ -197,20 +187,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format, ExportedFi
         {
             IsLeased = row.TryGetProperty("lease", out var lease) && lease.ToString() != "0",
         };
-        if (!row.TryGetProperty("value", out _))
-        {
-            return imported;
-        }
-
-        if (Bytes(row, "value") is { } value)
-        {
-            return imported with { Value = value };
-        }
-
-        return imported with
-        {
-            Error = "its value is not valid base64, which the etcd format requires",
-        };
+        return row.TryGetProperty("value", out _) ? WithBytes(imported, row, "value", "etcd") : imported;
     }
 
     private static ImportedRow Consul(JsonRecord record)
@@ -230,20 +207,14 @@ internal sealed class ImportReader(Stream file, ImportFormat? format, ExportedFi
         }
 
         // A folder's value is null. It becomes a row with an empty value.
-        if (value.ValueKind == JsonValueKind.Null)
-        {
-            return imported;
-        }
+        return value.ValueKind == JsonValueKind.Null ? imported : WithBytes(imported, row, name, "Consul");
+    }
 
-        if (Bytes(row, name) is { } bytes)
-        {
-            return imported with { Value = bytes };
-        }
-
-        return imported with
-        {
-            Error = "its value is not valid base64, which the Consul format requires",
-        };
+    private static ImportedRow WithBytes(ImportedRow imported, JsonElement row, string name, string format)
+    {
+        var bytes = Bytes(row, name);
+        var error = bytes is null ? $"its {name} is not valid base64, which the {format} format requires" : null;
+        return imported with { Value = bytes, Error = error };
     }
 
     private static ImportedRow Keyless(JsonRecord record) =>

@@ -258,22 +258,28 @@ internal sealed class ImportRun(
         var fate = failure is OutcomeUnknownException ? "may not have been written" : "was not written";
         return _fatal is not { } stop || failure is OperationCanceledException
             ? others
-            : $"{DescribeRow(stop.Row)} {fate}, so the import stopped; {others} {NextStep(failure)}";
+            : $"{DescribeRow(stop.Row)} {fate}, so the import stopped; {others} {Remedy(failure)}{Rerun}";
     }
 
-    private static string NextStep(Exception failure) =>
-        failure switch
+    private string Rerun =>
+        plan.Generated switch
         {
-            RaftClusterException { Code: "quota-exceeded" } =>
-                "Raise the quota first, with 'raftctl table create TABLE --or-change' and --max-rows or "
-                    + "--max-bytes. Then "
-                    + "run it again.",
-            RaftClusterException { Code: "disk-full" } => "Free some disk space first. Then run it again.",
-            RaftClusterException { Code: "table-absent" } =>
-                "Create the table first, with 'raftctl table create'. Then run it again.",
-            RaftClusterException { Code: "unauthenticated" } => "Run it again with a valid token.",
-            _ when IsRowError(failure) => "Add --skip-refused to report such rows and continue without them.",
+            GeneratedKeys.Uuid when _written + _unknown > 0 =>
+                "Delete the written rows before you run it again, because it would add them again under new keys.",
+            GeneratedKeys.Number when _written + _unknown > 0 && !plan.KeepsExisting =>
+                "Run it again with --replace to write all rows.",
             _ => "Run it again to write all rows.",
+        };
+
+    private static string Remedy(Exception failure) =>
+        (failure as RaftClusterException)?.Code switch
+        {
+            "quota-exceeded" =>
+                "Raise the quota first, with 'raftctl table create TABLE --or-change' and --max-rows or --max-bytes. ",
+            "disk-full" => "Free some disk space first. ",
+            "table-absent" => "Create the table first, with 'raftctl table create'. ",
+            "unauthenticated" => "Get a valid token first. ",
+            _ => IsRowError(failure) ? "Add --skip-refused to report such rows and continue without them. " : "",
         };
 
     internal static string DescribeRow(ImportedRow row) =>

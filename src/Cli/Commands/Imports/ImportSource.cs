@@ -18,26 +18,14 @@ internal sealed partial class ImportSource(string name, Stream input) : IDisposa
     internal bool CanRewind => (name != "-" || _copy is not null) && Stream.CanSeek;
 
     /// <summary>Decides between CSV and JSON, for a user who has stated no format.</summary>
-    /// <param name="hasOptions">Whether an option was given that CSV and JSON share, such as <c>--key</c>.</param>
+    /// <param name="hasOptions">Whether an option was given that CSV takes, such as <c>--key</c>.</param>
     /// <param name="cancellation">Cancels the call.</param>
     internal async Task<bool> IsCsvAsync(bool hasOptions, CancellationToken cancellation)
     {
         var extension = Path.GetExtension(name).ToUpperInvariant();
-        if (extension is ".CSV" or ".TSV")
-        {
-            return hasOptions || (CanRewind && await PeekAsync(cancellation) is not ['{' or '[', ..]);
-        }
-
-        if (!hasOptions)
-        {
-            return false;
-        }
-
-        // A heading may begin with a bracket too, as in [id],[name]. So without a name, look for the first object.
-        var start = await PeekAsync(cancellation);
-        return extension is ".JSON" or ".NDJSON" or ".JSONL"
-            ? start.AsSpan().TrimStart() is not ([] or ['{' or '[' or '/', ..])
-            : !JsonStart().IsMatch(start);
+        return extension is not (".JSON" or ".NDJSON" or ".JSONL")
+            && (hasOptions || (extension is ".CSV" or ".TSV" && CanRewind))
+            && !NoCsv().IsMatch(await PeekAsync(cancellation));
     }
 
     /// <summary>Copies a pipe, so that it can be read twice.</summary>
@@ -87,7 +75,11 @@ internal sealed partial class ImportSource(string name, Stream input) : IDisposa
         return (await text.ReadToEndAsync(cancellation)).Replace("\0", "", StringComparison.Ordinal);
     }
 
-    /// <summary>Matches brackets and comments, followed by the start of an object or the end of an empty array.</summary>
-    [GeneratedRegex(@"\A(?>[\s\[]|//.*|/\*(?s:.*?)\*/)*(\{\s*([""}]|/[/*])|\]\s*\z)")]
-    private static partial Regex JsonStart();
+    /// <summary>Matches the start of JSON, a script, Markdown or HTML, but no headings such as [id],[name].</summary>
+    [GeneratedRegex(
+        @"\A(?>[\s\[]|//.*|/\*(?s:.*?)\*/)*(\{\s*([""}]|/[/*])|\]\s*\z)"
+            + @"|\A\s*(\[\s*[""\[\n]|```|<(?i:!doctype|html|\?xml)|(var|let|const) \w+ ?=)",
+        RegexOptions.CultureInvariant | RegexOptions.ExplicitCapture
+    )]
+    private static partial Regex NoCsv();
 }

@@ -239,7 +239,7 @@ internal sealed class JsonRecords(Stream file, ExportedFields? export)
                 throw new InvalidDataException(
                     $"line {LineOf(reader)} has {Named(reader.TokenType)} where a row is expected"
                         + (_objects > 0 ? $", after object {_objects}" : "")
-                        + ": each row must be a JSON object"
+                        + ": each row must be a JSON object, and not an array or a single value"
                 );
         }
     }

@@ -190,8 +190,7 @@ internal sealed partial class TableCreateCommand
                 && found?.Revision is { } revision
             )
             {
-                // The request now depends on the current definition, so no single idempotency key identifies it.
-                context.IdempotencyKey = null;
+                RefuseIdempotencyKey(context);
                 options = options with
                 {
                     When = Precondition.AtRevision(revision),
@@ -257,8 +256,7 @@ internal sealed partial class TableCreateCommand
         WriteOptions options
     )
     {
-        // The request depends on the current definition, so no single idempotency key identifies it.
-        context.IdempotencyKey = null;
+        RefuseIdempotencyKey(context);
 
         // The quorum settings that the table keeps although --leaderless sets another one, such as r when only w is
         // given. The user may not expect that, and is told.
@@ -287,6 +285,16 @@ internal sealed partial class TableCreateCommand
         }
 
         return await TableReport.PrintAsync(context, table, changed, rejectionReason: "its definition has changed");
+    }
+
+    /// <summary>A request that depends on the current definition has no single key that identifies it.</summary>
+    private static void RefuseIdempotencyKey(CommandContext context)
+    {
+        context.IdempotencyKey = null;
+        if (context.Parsed.GetResult("--idempotency-key") is OptionResult { Implicit: false })
+        {
+            throw new ArgumentException("--idempotency-key can't protect this change: use --if-match REVISION.");
+        }
     }
 
     /// <summary>Keeps an old script from undoing a drop. Only the node knows of drops; ensure rejects them.</summary>

@@ -1,12 +1,21 @@
-// Rows as CSV, in the form of `raftctl row list --csv`, which `raftctl import` reads. CsvCell.cs gives the reasons.
+// Rows as CSV, in the form of `raftctl row list --csv`, which `raftctl import` reads. CsvExport.cs gives the reasons.
 
 import { h } from './dom.js';
 import { treeOrNull } from './json.js';
 import { listPage } from './listing.js';
 
-function cell(plain) {
-  const text = /^[' ]*[=+\-@\t\r\n]/.test(plain) ? `'${plain}` : plain;
-  return /^$|^\s|\s$|[,;\t|"\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+// At least the text that an import would take for a number, a time, a truth value, a null or a row of totals.
+const doubtful = new RegExp(
+  String.raw`^\P{L}*$|^\P{L}*\de[-+]?\d\P{L}*$|^\d{4}-\d|^#|^(true|false|n[/.]?a\.?|<na>|na[nt]|null|none|nil|\\n)$` +
+    String.raw`|^((grand |sub-?)?total[set]?|totaal|sum|summ[ae]|gesamt(summe|ergebnis)?|итого|合計|合计)[\s:]*$`,
+  'iu',
+);
+
+function cell(plain, marksText = false) {
+  const isGuarded = /^[' ]*[=+\-@\t\r\n]/.test(plain);
+  const text = isGuarded ? `'${plain}` : plain;
+  const isQuoted = (!isGuarded && (marksText || text.startsWith("'"))) || /^$|^\s|\s$|[,;\t|"\r\n]/.test(text);
+  return isQuoted ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
 function cellOf(column, node) {
@@ -14,7 +23,8 @@ function cellOf(column, node) {
     return '';
   }
   const isPlain = node.type === 'string' && (column.type === 'string' || !treeOrNull(node.string));
-  return node.type === 'number' ? node.text : cell(isPlain ? node.string : node.text);
+  const marksText = isPlain && !column.format && (column.type === 'any' || doubtful.test(node.string));
+  return node.type === 'number' ? node.text : cell(isPlain ? node.string : node.text, marksText);
 }
 
 /**
@@ -27,12 +37,13 @@ export async function download(asked, columns, signal, progress) {
   const names = columns?.map(column => column.name) ?? ['value'];
   const keyName = name => (names.includes(name) ? keyName(`_${name}`) : name);
   const cellsOf = ({ node }) => columns?.map(each => cellOf(each, node.members.get(each.name))) ?? [cell(node.text)];
+  const keyOf = ({ key }) => cell(key, key === keyName('key') || (/^\p{L}/u.test(key) && doubtful.test(key)));
   // Without the byte-order mark, a spreadsheet guesses another encoding.
-  const parts = [`\ufeff${[keyName('key'), ...names].map(cell)}\n`];
+  const parts = [`\ufeff${[keyName('key'), ...names].map(name => cell(name))}\n`];
   let [rows, stale, from] = [0, false, null];
   do {
     const page = await listPage({ ...asked, hasFolders: false, limit: 2000 }, from, signal);
-    parts.push(new Blob(page.entries.map(row => `${[cell(row.key), ...cellsOf(row)]}\n`)));
+    parts.push(new Blob(page.entries.map(row => `${[keyOf(row), ...cellsOf(row)]}\n`)));
     [rows, stale, from] = [rows + page.entries.length, stale || Boolean(page.stale), page.next];
     progress(rows);
   } while (from);

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Text;
 
 namespace RaftCluster.Cli;
@@ -14,25 +13,18 @@ internal enum CsvGuard
 }
 
 /// <summary>
-/// Quotes a CSV cell for an export, and unquotes it for an import. An empty cell is null, and <c>""</c> is empty text.
+/// Reads a CSV cell as <see cref="CsvExport"/> and others write it. An empty cell is null, and <c>""</c> is empty text.
 /// </summary>
-/// <remarks>The web console writes the same form, in csv.js.</remarks>
 internal static class CsvCell
 {
-    // Quote every usual separator, because a spreadsheet splits at that of its own locale, which may not be the comma.
-    private static readonly SearchValues<char> _needQuotes = SearchValues.Create(",;\t|\"\r\n");
-
     /// <summary>The heading of the keys: <c>key</c>, with underscores before it while a column has that name.</summary>
     internal static string KeyHeading(IEnumerable<string> columns, string name = "key") =>
         columns.Contains(name) ? KeyHeading(columns, "_" + name) : name;
 
-    internal static string Write(string text, CsvGuard guard)
-    {
-        text = NeedsGuard(text, guard) ? "'" + text : text;
-        return text.Length == 0 || text.AsSpan().ContainsAny(_needQuotes) || text.AsSpan().Trim().Length < text.Length
-            ? $"\"{text.Replace("\"", "\"\"", StringComparison.Ordinal)}\""
-            : text;
-    }
+    internal static string? Read(string raw, char separator, CsvEscapes? escapes) =>
+        escapes is CsvEscapes.Literal ? raw
+        : escapes is CsvEscapes.Backslash ? Unescape(raw)
+        : Unquote(raw, separator);
 
     /// <summary>Returns null if a quote has joined cells or lines that are meant to be apart.</summary>
     internal static string? Unquote(string raw, char separator)
@@ -47,7 +39,7 @@ internal static class CsvCell
     }
 
     /// <summary>Reads a cell of PostgreSQL's text format; null if it has an escape that COPY does not write.</summary>
-    internal static string? Unescape(string raw)
+    private static string? Unescape(string raw)
     {
         if (raw is @"\N" || !raw.Contains('\\'))
         {
@@ -79,7 +71,7 @@ internal static class CsvCell
 
     // Text such as '=1 gets a second apostrophe, so that an import can always remove one. Dates and amounts have too
     // many local forms to list, but each has a digit.
-    private static bool NeedsGuard(string text, CsvGuard guard) =>
+    internal static bool NeedsGuard(string text, CsvGuard guard) =>
         text.AsSpan().TrimStart("' ") switch
         {
             ['=' or '+' or '-' or '@' or '\t' or '\r' or '\n', ..] => guard is not CsvGuard.None,

@@ -5,12 +5,14 @@ using nietras.SeparatedValues;
 namespace RaftCluster.Cli;
 
 /// <summary>The cells of a row, one for each heading, or why they can't be read.</summary>
+/// <remarks>In an export, a guarded cell counts as quoted.</remarks>
 internal readonly record struct CsvRecord(long Line, string?[] Cells, bool[] IsQuoted, string? Error = null);
 
 /// <summary>Reads the records of a CSV file as text, and rejects those that may not be rows.</summary>
 internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOptions options)
 {
     private const int MaxBytesToHeader = 256 << 10;
+    private const string LeaveOut = "--skip-refused leaves it out";
     private const string StrayQuote =
         "it has a quote in the wrong place: put the cell in quotes, and write each quote in it twice";
 
@@ -23,8 +25,10 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
 
     internal CsvHeader Header => header;
 
-    private string RowOrNot =>
-        $"--skip-refused leaves it out, and --header-line {_head.Number} makes every line below the header a row";
+    /// <summary>Whether quotes mean text, which they do not where even the heading <c>key</c> has them.</summary>
+    internal bool IsExport { get; } = header.Line is { KeyOfExport: not null, StartsQuoted: false };
+
+    private string RowOrNot => $"{LeaveOut}, and --header-line {_head.Number} makes every line below the header a row";
 
     /// <summary>Reads UTF-8 up to its header.</summary>
     /// <inheritdoc cref="CsvHeaderSearch.Find"/>
@@ -36,19 +40,9 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
     )
     {
         var (start, whole) = await Utf8Text.PeekAsync(text, MaxBytesToHeader, cancellation);
-        try
-        {
-            var header = CsvHeaderSearch.Find(start, columns, options);
-            await whole.ReadExactlyAsync(start.AsMemory(0, header.Line.Offset), cancellation);
-            return new CsvFile(whole, header, options);
-        }
-        catch (InvalidDataException noHeader) when (start.AsSpan().TrimStart("[ \t\r\n"u8).StartsWith("{"u8))
-        {
-            throw new InvalidDataException(
-                "the file is JSON, but its name or an option is for CSV: specify --format json",
-                noHeader
-            );
-        }
+        var header = CsvHeaderSearch.Find(start, columns, options);
+        await whole.ReadExactlyAsync(start.AsMemory(0, header.Line.Offset), cancellation);
+        return new CsvFile(whole, header, options);
     }
 
     /// <summary>Quotes a file's text for a message.</summary>
@@ -60,7 +54,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
     {
         using var text = new CsvText(fromHeader, _head.Separator, options.Escapes);
         using var parser = await text.Parser.FromAsync(text, cancellation);
-        long line = _head.Number;
+        long line = Math.Max(_head.Number, 1);
 
         // The first row that is labelled as a total waits, because it is data if other rows follow it.
         CsvRecord? total = null;
@@ -76,7 +70,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
                 }
 
                 record = RecordOf(parser.Current, line);
-                line = _head.Number - 1L + parser.Current.LineNumberToExcl;
+                line = Math.Max(_head.Number, 1) - 1L + parser.Current.LineNumberToExcl;
             }
             catch (Exception wrong) when (wrong is FormatException or NotSupportedException)
             {
@@ -99,7 +93,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
                 yield return held;
             }
 
-            if (looksForTotal && Total().IsMatch(label ?? "") && record.Cells.Any(IsNumeric))
+            if (looksForTotal && IsTotal(label ?? "") && !IsExported(record.IsQuoted) && record.Cells.Any(IsNumeric))
             {
                 (total, looksForTotal) = (record, false);
                 continue;
@@ -117,6 +111,10 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
         }
     }
 
+    internal static bool IsTotal(string label) => Total().IsMatch(label);
+
+    private bool IsExported(bool[] isQuoted) => IsExport && isQuoted is [true, ..];
+
     private static bool IsNumeric(string? cell) => cell is not null && CsvNumbers.LooksNumeric(cell.Trim());
 
     private CsvRecord RecordOf(SepReader.Row row, long line)
@@ -128,7 +126,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
 
         CheckQuotes(row);
         var (cells, isQuoted) = (new string?[_head.Cells.Length], new bool[_head.Cells.Length]);
-        var error = row.ColCount < _head.Width ? $"it has {row.ColCount} of the header's {cells.Length} cells" : null;
+        var error = row.ColCount < _head.Width ? $"it has {row.ColCount} of {cells.Length} cells: {LeaveOut}" : null;
         for (var at = 0; at < row.ColCount; at++)
         {
             var raw = CsvText.Decode(_head.IsPadded ? row[at].Span.Trim(' ') : row[at].Span);
@@ -143,16 +141,22 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
             {
                 error ??= string.IsNullOrWhiteSpace(text)
                     ? null
-                    : $"its cell {at + 1}, {Show(text)}, has no heading in line {_head.Number}: put a cell that has "
-                        + "the separator in quotes, or name another line with --header-line";
+                    : $"its cell {at + 1}, {Show(text)}, has no heading in line {_head.Number}: quote a cell that has "
+                        + $"the separator, or add the heading, which R omits above its row names. {LeaveOut}";
             }
             else if (!header.Skipped.Contains(at) || header.Keys.Contains(at))
             {
-                (cells[at], isQuoted[at]) = (IsNull(raw) ? null : CsvCell.Unguard(text, _guard), raw.StartsWith('"'));
+                var cell = CsvCell.Unguard(text, _guard);
+                cells[at] = options.Nulls.Contains(raw) || options.Nulls.Contains(text) || IsNull(raw) ? null : cell;
+                isQuoted[at] = (IsExport || raw.StartsWith('"')) && cell.Length < raw.Length;
+                if (IsExport && options.Guard is null && !isQuoted[at] && CsvCell.Unguard(raw, CsvGuard.All) != raw)
+                {
+                    error ??= $"it has {Show(raw)}: --guard all removes the apostrophe, and --guard formulas keeps it";
+                }
             }
         }
 
-        if (options.HeaderLine is null && RepeatsHeader(cells))
+        if (options.HeaderLine is null && RepeatsHeader(cells) && !IsExported(isQuoted))
         {
             error ??= $"it repeats the header: {RowOrNot}";
         }
@@ -194,34 +198,25 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
         }
 
         throw new FormatException(
-            $"a quote joins {lines} lines that each look like a row: --escapes backslash reads quotes as text, and "
+            $"a quote joins {lines} lines that each look like a row: --escapes literal reads quotes as text, and "
                 + "--escapes none reads these lines as one row"
         );
     }
 
     private string TextOf(string raw) =>
-        options.Escapes is CsvEscapes.Backslash
-            ? CsvCell.Unescape(raw)
-                ?? throw new FormatException(
-                    $"{Show(raw)} has a backslash escape that is not valid in PostgreSQL's text format"
-                )
-            : CsvCell.Unquote(raw, _head.Separator)
-                ?? throw new FormatException($"{StrayQuote}. --escapes backslash reads a file that quotes no cells");
+        CsvCell.Read(raw, _head.Separator, options.Escapes)
+        ?? throw new FormatException(
+            (options.Escapes is CsvEscapes.Backslash ? $"{Show(raw)} has an escape that PostgreSQL lacks" : StrayQuote)
+                + ". --escapes literal reads quotes and backslashes as text"
+        );
 
-    private bool IsNull(string raw)
-    {
-        if (options.Nulls.Contains(raw) || raw == (options.Escapes is CsvEscapes.Backslash ? @"\N" : ""))
-        {
-            return true;
-        }
-
-        // C:\new may be a path, but a cell with only \N is hardly text.
-        return raw is @"\N" && options.Escapes is null && _head.Separator == '\t'
+    // C:\new may be a path, but a cell with only \N is hardly text.
+    private bool IsNull(string raw) =>
+        raw is @"\N" && options.Escapes is null && _head.Separator == '\t'
             ? throw new FormatException(
                 @"it has \N: --escapes backslash reads PostgreSQL's text format, and --escapes none keeps backslashes"
             )
-            : false;
-    }
+            : raw == (options.Escapes is CsvEscapes.Backslash ? @"\N" : "");
 
     [GeneratedRegex(
         @"^\s*(?=[^a-z])(?i:(grand |sub-?)?total[set]?|totaal|sum|summ[ae]"

@@ -22,7 +22,7 @@ internal sealed partial class CsvHeader
             !line.IsReadable ? "has a quote in the wrong place. If it is a title, specify --header-line"
             : Keys.Contains(-1)
                 ? $"has no column {CsvFile.Show(key!)}: specify the key columns with --key, or use --generate-keys. "
-                    + $"It has {CsvFile.Show(line.Text)}; if that is a title, specify --header-line"
+                    + $"It has {CsvFile.Show(line.Text)}; if that is a title or a row, specify --header-line N or 0"
             : Skipped.Contains(-1) ? $"lacks a column listed in --skip-column {string.Join(", ", options.Skipped)}"
             : null;
         if (error is not null)

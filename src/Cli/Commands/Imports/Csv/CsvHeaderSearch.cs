@@ -24,7 +24,7 @@ internal sealed partial class CsvHeaderSearch
     private CsvHeaderSearch(byte[] start, int[] offsets, char separator, string? key, CsvOptions options)
     {
         _key = key is null || Place().IsMatch(key) ? null : key;
-        var (number, followsBlank) = (options.HeaderLine ?? 1, false);
+        var (number, followsBlank) = (Math.Max(options.HeaderLine ?? 1, 1), false);
         for (var read = 0; read < MaxLines && number <= offsets.Length; read++)
         {
             var line = CsvLine.Read(start, number, offsets[number - 1], separator, options);
@@ -78,14 +78,15 @@ internal sealed partial class CsvHeaderSearch
                 .Where(static each => each.Separates)
                 .MaxBy(each => (each.SplitsKey, each.Usual.Count(), each._cells, each != searches[0]))
             ?? searches[0];
-        if (search._lines is not [var first, ..] || first.Number != (options.HeaderLine ?? first.Number))
+        if (search._lines is not [var first, ..] || (options.HeaderLine > 0 && first.Number != options.HeaderLine))
         {
             throw new InvalidDataException(
-                $"the file has no header{(options.HeaderLine is { } stated ? $" on line {stated}" : "")}"
+                $"the file has no header{(options.HeaderLine is > 0 and var stated ? $" on line {stated}" : "")}"
             );
         }
 
         var (line, doubt) = options.HeaderLine is null ? search.Choose(columns, options) : (first, null);
+        line = options.HeaderLine is 0 ? line.AsLineZero(Math.Max(search._cells, line.Width)) : line;
 
         // If the exported table has a column named "key", its keys have another heading.
         var header = new CsvHeader(
@@ -126,12 +127,12 @@ internal sealed partial class CsvHeaderSearch
                 && above.TrueForAll(each => each.Width < line.Width || Math.Max(3, 2 * each.Filled) <= line.Filled);
             var beginsTable =
                 line.FollowsBlank && (HasKey(line) || (_key is null && below is [var next, ..] && HasAmount(next)));
-            if (isWider && (line.FollowsBlank || HasKey(line) || HeadsNumbers(line, below)))
+            if (isWider && (line.FollowsBlank || HasKey(line) || Headings(lines[at..]) > 0))
             {
                 return (line, null);
             }
 
-            if (beginsTable || (!above.Exists(HasAmount) && HeadsNumbers(line, below)))
+            if (beginsTable || (!above.Exists(HasAmount) && Headings(lines[at..]) > 0))
             {
                 return (first, Either(first, line));
             }
@@ -142,11 +143,18 @@ internal sealed partial class CsvHeaderSearch
             return (first, Either(first, second));
         }
 
-        return (titles > 0 || !HasKey(first)) && LooksLikeRow(first, lines.ElementAtOrDefault(1))
+        // A title with a separator for each column may as well be a header that lacks headings.
+        var title = titles > 0 && !first.FollowsBlank && !HasKey(first) ? _lines[titles - 1] : null;
+        if (title is { Filled: 1, Cells: [not "sep=", ..] } && title.Cells.Length >= _cells && Headings(lines) == 0)
+        {
+            return (first, Either(title, first));
+        }
+
+        return (titles > 0 || !HasKey(first)) && LooksLikeRow(lines)
             ? (
                 first,
-                $"line {first.Number}, {CsvFile.Show(first.Text)}, looks like a row: put a header above it, or "
-                    + $"specify --header-line {first.Number} if it is the header"
+                $"line {first.Number}, {CsvFile.Show(first.Text)}, looks like a row: specify --header-line 0 if the "
+                    + $"file has no header, or --header-line {first.Number} if this is it"
             )
             : (first, null);
     }
@@ -170,32 +178,38 @@ internal sealed partial class CsvHeaderSearch
     private static bool HasAmount(CsvLine line) =>
         line.Cells.Any(static cell => CsvNumbers.LooksNumeric(cell) && !Year().IsMatch(cell));
 
-    private static bool LooksLikeRow(CsvLine line, CsvLine? next)
+    private static bool LooksLikeRow(List<CsvLine> lines)
     {
+        var (line, below) = (lines[0], lines[1..]);
         static bool IsDate(string cell) => Date().IsMatch(cell) || Year().IsMatch(cell);
-        return HasAmount(line)
-            || (
-                next is not null && line.Cells.Index().Any(each => IsDate(each.Item) && IsDate(next.CellAt(each.Index)))
-            );
+        bool IsValue(int at, string cell) =>
+            (cell.Length > 0 && below.Exists(row => row.CellAt(at) == cell && row.Text != line.Text))
+            || (cell.Length > 0 && ColumnProposal.IsMarker(cell) && HasNumbers(below, at))
+            || (IsDate(cell) && below is [var next, ..] && IsDate(next.CellAt(at)))
+            || Address().IsMatch(cell);
+
+        // A row may have one word for a missing number, so it takes two to outweigh the line's own values.
+        return (HasAmount(line) || line.Cells.Index().Any(each => IsValue(each.Index, each.Item)))
+            && Headings(lines) < (line.Cells.Any(cell => IsDate(cell) || CsvNumbers.LooksNumeric(cell)) ? 2 : 1);
     }
 
-    /// <summary>Whether a line has a word above a column of numbers, as headings and units do.</summary>
-    private static bool HeadsNumbers(CsvLine line, List<CsvLine> below)
+    /// <summary>Counts the first line's words that stand above a column of numbers, as headings and units do.</summary>
+    private static int Headings(List<CsvLine> lines)
     {
-        static bool IsWord(string cell) => !ColumnProposal.IsMarker(cell) && !CsvNumbers.LooksNumeric(cell);
-        var hasOnlyDashes = line.Cells.All(static cell => cell is "" or "-") && line.Filled < line.Cells.Length;
-        return line
-            .Cells.Index()
-            .Any(each =>
-                (hasOnlyDashes || IsWord(each.Item))
-                && !below.Exists(row => IsWord(row.CellAt(each.Index)))
-                && 2 * below.Count(row => CsvNumbers.LooksNumeric(row.CellAt(each.Index))) > below.Count
-            );
+        var (cells, below) = (lines[0].Cells, lines[1..]);
+        var hasOnlyDashes = cells.All(static cell => cell is "" or "-") && cells.Contains("");
+        return cells.Where((cell, at) => (hasOnlyDashes || IsWord(cell)) && HasNumbers(below, at)).ToHashSet().Count;
     }
+
+    private static bool IsWord(string cell) => !ColumnProposal.IsMarker(cell) && !CsvNumbers.LooksNumeric(cell);
+
+    private static bool HasNumbers(List<CsvLine> rows, int at) =>
+        !rows.Exists(row => IsWord(row.CellAt(at)))
+        && 2 * rows.Count(row => CsvNumbers.LooksNumeric(row.CellAt(at))) > rows.Count;
 
     private static string Either(CsvLine upper, CsvLine lower) =>
         $"the header may be line {upper.Number}, {CsvFile.Show(upper.Text)}, or line {lower.Number}, "
-        + $"{CsvFile.Show(lower.Text)}: choose one with --header-line, which makes every line below it a row";
+        + $"{CsvFile.Show(lower.Text)}: choose one with --header-line, or none with --header-line 0";
 
     private static IEnumerable<int> LineStarts(byte[] text)
     {
@@ -212,6 +226,9 @@ internal sealed partial class CsvHeaderSearch
 
     [GeneratedRegex(@"^[0-9]{1,4}[-/.][0-9]{1,2}[-/.][0-9]{1,4}")]
     private static partial Regex Date();
+
+    [GeneratedRegex(@"^[\w.+-]+@[\w-]+\.[\w.-]+\z|^https?_//")]
+    private static partial Regex Address();
 
     [GeneratedRegex(@"(^|,)#[0-9]+(,|\z)")]
     private static partial Regex Place();

@@ -18,6 +18,8 @@ internal sealed record CsvLine(int Number, int Offset, char Separator, string[] 
     /// <summary>Whether it has a space after a separator, so that spaces around cells are layout.</summary>
     internal bool IsPadded { get; private init; }
 
+    internal bool StartsQuoted { get; private init; }
+
     internal bool FollowsBlank { get; init; }
 
     internal int Filled { get; } = Cells.Count(static cell => cell.Length > 0);
@@ -52,9 +54,7 @@ internal sealed record CsvLine(int Number, int Offset, char Separator, string[] 
 
             // A heading is trimmed, unless its spaces are in quotes.
             raw = raw.Trim();
-            var cell =
-                options.Escapes is CsvEscapes.Backslash ? CsvCell.Unescape(raw) : CsvCell.Unquote(raw, separator);
-            if (cell is null)
+            if (CsvCell.Read(raw, separator, options.Escapes) is not { } cell)
             {
                 // A title may have a quote that is never closed.
                 var rest = start.AsSpan(offset);
@@ -70,8 +70,17 @@ internal sealed record CsvLine(int Number, int Offset, char Separator, string[] 
             NextNumber = number + Math.Max(1, row.LineNumberToExcl - 1),
             IsReadable = true,
             IsPadded = isPadded,
+            StartsQuoted = row.Span.StartsWith('"'),
         };
     }
+
+    /// <summary>The header of a file that has none, and begins with this line.</summary>
+    internal CsvLine AsLineZero(int cells) =>
+        new(0, 0, Separator, [.. Enumerable.Range(1, cells).Select(static at => $"column_{at}")])
+        {
+            IsReadable = true,
+            IsPadded = IsPadded,
+        };
 
     /// <summary>Returns a cell; empty beyond the last.</summary>
     internal string CellAt(int at) => at < Cells.Length ? Cells[at] : "";

@@ -62,7 +62,7 @@ internal sealed partial class CsvNumbers(char separator, DecimalMark? mark, bool
             : (mark is DecimalMark.Point, mark is DecimalMark.Comma);
         if (mark is null && (!(isPoint || isComma) || (mayHaveComma && Thousands().IsMatch(digits))))
         {
-            return "may have a decimal mark or separate thousands: specify --decimal comma or --decimal point";
+            return "can be read in several ways: if it is one number, specify --decimal comma or --decimal point";
         }
 
         if (WithPoint().Match(isPoint ? digits : Swapped(digits)) is not { Success: true, Groups: var read })

@@ -13,6 +13,7 @@ internal enum CsvEscapes
 {
     None,
     Backslash,
+    Literal,
 }
 
 /// <summary>
@@ -41,4 +42,9 @@ internal sealed record CsvOptions
     internal Dictionary<string, DecimalMark?> Marks { get; init; } = [];
     internal TimeZoneInfo? Zone { get; init; }
     internal DateOrder? DateOrder { get; init; }
+
+    /// <summary>The file's columns that have mostly numbers, whatever their type.</summary>
+    internal string[] Numeric { get; init; } = [];
+
+    internal bool IsNumeric(Column column) => CsvHeader.IndexOf(Numeric, column.Name) >= 0;
 }

@@ -52,7 +52,7 @@ internal sealed class CsvOptionsOf
     private readonly Option<int?> _header = Of<int?>(
         "--header-line",
         "line",
-        "For CSV: the line number of the header. Every line below it is a row."
+        "For CSV: the line number of the header, or 0 if there is none. Every line below it is a row."
     );
     private readonly Option<string?> _separator = Of<string?>(
         "--separator",
@@ -61,8 +61,9 @@ internal sealed class CsvOptionsOf
     );
     private readonly Option<CsvEscapes?> _escapes = Of<CsvEscapes?>(
         "--escapes",
-        "backslash|none",
-        @"For CSV: backslash reads PostgreSQL's text format, with \N and \n and without quotes."
+        "backslash|literal|none",
+        @"For CSV: backslash reads PostgreSQL's text format, with \N and \n and without quotes. "
+            + "literal takes quotes and backslashes as text."
     );
     private readonly Option<CsvGuard?> _guard = Of<CsvGuard?>(
         "--guard",
@@ -103,7 +104,7 @@ internal sealed class CsvOptionsOf
                 Has(_key) && Has(_generated) ? "--key and --generate-keys can't be used together."
                 : Has(_columns) && !Has(_create) ? "--column requires --create."
                 : Has(_order) && !Has(_zone) ? "--date-order requires --time-zone."
-                : result.Given(_header) < 1 ? "--header-line must be 1 or more."
+                : result.Given(_header) < 0 ? "--header-line must be 0 or more."
                 : null;
             if (error is not null)
             {

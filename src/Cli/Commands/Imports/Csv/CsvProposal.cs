@@ -24,6 +24,8 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
     private bool _hasLooseNumber;
     private bool _hasOddNumber;
     private bool _hasQuotedJson;
+    private bool _hasExportedText;
+    private bool _allAreExportedText = true;
     private bool _hasValue;
     private bool _allHavePlus = true;
     private bool _allAreQuotedCodes = true;
@@ -31,23 +33,24 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
 
     private bool IsUnnamed => header.Line.Cells[place].Length == 0;
 
+    private bool IsNumeric => _column.IsMostly(CellKind.Number) && !_hasExportedText && !header.Keys.Contains(place);
+
     /// <summary>Reads a whole file, and infers its columns, except those that <c>--column</c> states.</summary>
-    /// <returns>The table, and the options with the decimal marks that the file shows.</returns>
+    /// <returns>The table, and the options with what the file shows of its numbers.</returns>
     internal static async Task<(TableDefinition Table, CsvOptions Options)> ReadAsync(
         Stream text,
+        TableDefinition? existing,
         CsvOptions options,
         CancellationToken cancellation
     )
     {
-        var file = await CsvFile.OpenAsync(text, columns: null, options, cancellation);
+        var names = existing is null
+            ? null
+            : existing.Columns?.Select(static each => each.Name) ?? [CsvReader.WholeRow];
+        var file = await CsvFile.OpenAsync(text, names?.ToArray(), options, cancellation);
         var header = file.Header;
-        if (
-            Array.Find(
-                options.Columns,
-                column => !header.Named.Any(each => each.Index == header.PlaceOf(column.Name))
-            ) is
-            { } unknown
-        )
+        bool IsMissing(Column column) => !header.Named.Any(each => each.Index == header.PlaceOf(column.Name));
+        if (Array.Find(options.Columns, IsMissing) is { } unknown)
         {
             throw header.Error($"lacks the column {CsvFile.Show(unknown.Name)}, which --column names");
         }
@@ -67,8 +70,17 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
                 rows++;
                 quotesAll =
                     quotesAll && record.Cells.Index().All(cell => cell.Item is null || record.IsQuoted[cell.Index]);
-                found.ForEach(each => each.Proposal.Add(record));
+                found.ForEach(each => each.Proposal.Add(record, file.IsExport));
             }
+        }
+
+        options = options with
+        {
+            Numeric = [.. from each in found where each.Stated is null && each.Proposal.IsNumeric select each.Name],
+        };
+        if (existing is not null)
+        {
+            return (existing, options);
         }
 
         var decided = (
@@ -100,22 +112,34 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
         );
     }
 
-    private void Add(CsvRecord record)
-    {
-        if (record.Cells[place]?.Trim() is not { Length: > 0 } cell)
-        {
-            return;
-        }
-
-        var kind = cell switch
+    /// <summary>What a trimmed cell looks like.</summary>
+    internal static CellKind KindOf(string cell, bool hasZone = false) =>
+        cell switch
         {
             _ when CsvNumbers.LooksNumeric(cell) => CellKind.Number,
             _ when bool.TryParse(cell, out _) => CellKind.Boolean,
             ['{', ..] when CsvValues.KindOf(cell) is JsonTokenType.StartObject => CellKind.Object,
             ['[', ..] when CsvValues.KindOf(cell) is JsonTokenType.StartArray => CellKind.Array,
-            _ when options.Zone is not null && CsvTimes.LooksLikeTime(cell) => CellKind.Time,
+            _ when hasZone && CsvTimes.LooksLikeTime(cell) => CellKind.Time,
             _ => ColumnProposal.KindOf(cell),
         };
+
+    private void Add(CsvRecord record, bool isExport)
+    {
+        var isText = isExport && record.IsQuoted[place];
+        if (record.Cells[place]?.Trim() is not { } cell || (cell.Length == 0 && !isText))
+        {
+            return;
+        }
+
+        // JSON and 1,234 have quotes in every file. Such a number is text only if the column's other cells are too.
+        var kind = KindOf(cell, options.Zone is not null);
+        _allAreExportedText &= isText;
+        if (isText && kind is not (CellKind.Object or CellKind.Array) && !cell.Contains(header.Line.Separator))
+        {
+            (kind, _hasExportedText) = (CellKind.Text, true);
+        }
+
         _hasValue = true;
         _column.Add(kind);
         if (kind is CellKind.Number)
@@ -135,7 +159,9 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
     {
         var first = (_firstNumber ??= (record.Line, cell)).Text;
         var isInteger = !cell.AsSpan().TrimStart("+-").ContainsAnyExceptInRange('0', '9');
-        _hasCode |= cell is ['0', >= '0' and <= '9', ..] || (isInteger && cell is ['+', ..] && cell.Length > 7);
+        _hasCode |=
+            (cell is ['0', >= '0' and <= '9', ..] && !cell.AsSpan().ContainsAny('.', ','))
+            || (isInteger && cell is ['+', ..] && cell.Length > 7);
         _hasLooseNumber = _hasLooseNumber || !CsvNumbers.IsJson(cell);
         _allHavePlus &= isInteger && cell[0] == '+';
         _allAreQuotedCodes &= isInteger && record.IsQuoted[place] && cell.Length == first.Length;
@@ -155,18 +181,16 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
     private Column Decide(long rows, bool quotesAll)
     {
         // Quotes mark postcodes as text, but say nothing in a file that has them around every cell.
-        var isCode =
-            _hasCode
-            || (
-                _firstNumber is { Text.Length: var length }
-                && (_allHavePlus || (_allAreQuotedCodes && !quotesAll && length >= MinCodeLength))
-            );
+        var isQuotedCode = _allAreQuotedCodes && !quotesAll && _firstNumber?.Text.Length >= MinCodeLength;
+        var isCode = _hasCode || isQuotedCode || (_firstNumber is not null && (_allHavePlus || _allAreExportedText));
         var isKey = header.Keys.Contains(place);
         var hasText = _column.CountOf(CellKind.Text) + _column.CountOf(CellKind.Time) > 0;
+        var hasScalar = _column.CountOf(CellKind.Number) + _column.CountOf(CellKind.Boolean) > 0;
         var kind = _column.Kind() switch
         {
             _ when _hasQuotedJson => CellKind.Any,
             _ when isCode || !_hasValue => CellKind.Text,
+            CellKind.Any when _hasExportedText && !_hasLooseNumber && hasScalar => CellKind.Any,
 
             // Words stay beside the numbers. But a filter would miss "about 5", so the check of the file names it.
             CellKind.Any when _column.IsMostly(CellKind.Number) => (_hasLooseNumber, isKey) switch

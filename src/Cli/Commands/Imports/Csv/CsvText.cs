@@ -31,7 +31,7 @@ internal sealed class CsvText(Stream utf8, char separator, CsvEscapes? escapes) 
         {
             HasHeader = false,
             DisableColCountCheck = true,
-            DisableQuotesParsing = escapes is CsvEscapes.Backslash,
+            DisableQuotesParsing = escapes is CsvEscapes.Backslash or CsvEscapes.Literal,
         };
 
     internal static string Decode(ReadOnlySpan<char> octets) =>

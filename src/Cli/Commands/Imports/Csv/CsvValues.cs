@@ -13,7 +13,7 @@ internal sealed class CsvValues(Column column, char separator, CsvOptions option
         JavaScriptEncoder.UnsafeRelaxedJsonEscaping
     );
     private readonly bool _isText = column is { Type: ColumnType.Text, Format: not Column.TimeFormat };
-    private readonly bool _takesMarkers = ColumnProposal.TakesMarkers(column);
+    private readonly bool _takesMarkers = ColumnProposal.TakesMarkers(column, options);
     private readonly CsvNumbers _numbers = new(
         separator,
         options.Mark ?? options.Marks.GetValueOrDefault(column.Name),

@@ -43,24 +43,10 @@ internal sealed class JsonColumns(TableDefinition table)
         var why = (value.ValueKind, column.Type) switch
         {
             (JsonValueKind.Null, _) => column.Nullable ? null : "needs a nullable column",
-            (JsonValueKind.String, _) when column.Format is Column.TimeFormat => TimeText.Convert(
-                value.GetString()!,
-                out _
-            )
-                is { } wrong
-                ? $"{wrong}. With --create, --column {CsvFile.Show(name + ":string")} keeps the column as text"
-                : null,
-
-            (_, ColumnType.Any)
-            or
-            (JsonValueKind.String, ColumnType.Text)
-            or
-            (JsonValueKind.Number, ColumnType.Number)
-            or
-            (JsonValueKind.True or JsonValueKind.False, ColumnType.Boolean)
-            or
-            (JsonValueKind.Object, ColumnType.Object)
-            or (JsonValueKind.Array, ColumnType.Array) => null,
+            (JsonValueKind.String, _) when column.Format is Column.TimeFormat => CheckTime(name, value.GetString()!),
+            (_, ColumnType.Any) or (JsonValueKind.True or JsonValueKind.False, ColumnType.Boolean) => null,
+            (JsonValueKind.String, ColumnType.Text) or (JsonValueKind.Number, ColumnType.Number) => null,
+            (JsonValueKind.Object, ColumnType.Object) or (JsonValueKind.Array, ColumnType.Array) => null,
             _ =>
                 $"is not of the column's type {WireWords.Of(column.Type)}: correct it, or use a column of the type any",
         };
@@ -71,5 +57,10 @@ internal sealed class JsonColumns(TableDefinition table)
     internal string? CheckRequired(JsonElement row, string[] skipped) =>
         Array.Find(_required, name => skipped.Contains(name) || !row.TryGetProperty(name, out _)) is { } missing
             ? $"it lacks the column {CsvFile.Show(missing)}, which is not nullable and has no default"
+            : null;
+
+    private static string? CheckTime(string name, string text) =>
+        TimeText.Convert(text, out _) is { } wrong
+            ? $"{wrong}. With --create, --column {CsvFile.Show(name + ":string")} keeps the column as text"
             : null;
 }

@@ -186,8 +186,8 @@ internal sealed class JsonObjectReader(
         return _columns?.CheckRequired(item, options.Skipped);
     }
 
-    private static bool IsMarker(Column column, JsonElement value) =>
+    private bool IsMarker(Column column, JsonElement value) =>
         value.ValueKind is JsonValueKind.String
-        && ColumnProposal.TakesMarkers(column)
+        && ColumnProposal.TakesMarkers(column, options)
         && ColumnProposal.IsMarker(value.GetString()!);
 }

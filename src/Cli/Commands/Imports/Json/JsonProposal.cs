@@ -18,6 +18,8 @@ internal sealed class JsonProposal(CsvOptions options)
     /// <summary>Why the table gets no columns, so that it takes any object; null if it gets them.</summary>
     internal string? WhyNoColumns { get; private set; }
 
+    internal string[] Numeric => [.. from each in _fields where each.Value.IsNumeric select each.Key];
+
     internal void Add(ImportedRow row)
     {
         _rows++;
@@ -87,6 +89,8 @@ internal sealed class JsonProposal(CsvOptions options)
 
         /// <summary>The number of rows that have the field.</summary>
         internal long Rows { get; private set; }
+
+        internal bool IsNumeric => _column.IsMostly(CellKind.Number);
 
         internal void Add(JsonElement value)
         {
