@@ -14,7 +14,7 @@ internal static partial class JobExamples
     {
         #region worker
         var jobs = client.Subscriptions["jobs"];
-        await jobs.DefineAsync(new SubscriptionDefinition { Prefix = "jobs/", On = [ChangeKind.Insert] });
+        await jobs.DefineAsync(new SubscriptionDefinition { Prefix = "jobs/", On = [ChangeKind.Insert] }, stopping);
         await foreach (var job in jobs.Take<Job>(cancellationToken: stopping))
         {
             if (!await mailer.TrySendAsync(job.Value, job.Lost))
