@@ -203,8 +203,9 @@ internal sealed partial class Elector(
                 }
             }
 
-            // Retry only if the library has neither voted nor adopted the candidate's term (see MaxTries).
-            if (vote.Value || raft.Term >= request.Term || tries == MaxTries)
+            // Being in the candidate's term does not show that the library has judged the request (see MaxTries): a
+            // leader also learns that term from the candidate's response to a heartbeat.
+            if (vote.Value || raft.Term > request.Term || tries == MaxTries)
             {
                 return Reply(vote.Term, vote.Value);
             }
