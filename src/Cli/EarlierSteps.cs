@@ -3,8 +3,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// What a command has written so far, through any of its clients. A failure knows only its own step, and would claim
-/// that nothing changed.
+/// Records a command's writes, so that a failed step does not report <c>not-applied</c> after an earlier step has
+/// taken effect.
 /// </summary>
 internal sealed class EarlierSteps
 {

@@ -69,7 +69,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     /// <returns>How many of them replaced a row; null if nothing was written, and they must go one by one.</returns>
     internal async Task<int?> PutAllAsync(List<ImportedRow> rows)
     {
-        // A table without a leader has no transactions, and no transaction spans two home sites.
+        // A batch is one transaction. Nodes reject it for a leaderless table, or if its rows have different home sites.
         var table = IsForKv ? null : await _table.Value;
         if (
             table?.Leaderless is not null
