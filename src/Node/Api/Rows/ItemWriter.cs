@@ -62,10 +62,22 @@ internal static class ItemWriter
         json.WriteEndObject();
     }
 
+    /// <summary>Writes a folder of a <see cref="KeyLevel"/>. It has the numbers of a row, all 0.</summary>
+    public static void WriteFolder(Utf8JsonWriter json, ReadOnlySpan<byte> key)
+    {
+        json.WriteStartObject();
+        ExactJson.WriteKey(json, key);
+        json.WriteBoolean("folder"u8, value: true);
+        json.WriteNumber("revision"u8, 0);
+        json.WriteNumber("created"u8, 0);
+        json.WriteNumber("version"u8, 0);
+        json.WriteEndObject();
+    }
+
     /// <summary>
     /// JSON and text are written as they are. Other bytes are written as base64, in the member <c>value64</c>.
     /// </summary>
-    private static void WriteValue(Utf8JsonWriter json, ReadOnlySpan<byte> value, bool isJson)
+    public static void WriteValue(Utf8JsonWriter json, ReadOnlySpan<byte> value, bool isJson)
     {
         if (isJson)
         {

@@ -20,6 +20,9 @@ internal sealed class RangeCursor(RowForm form, RowFilter? filter, IndexScan? in
 
     public RowForm Form => form;
 
+    /// <summary>The level to list, which excludes a filter and an index; null for all rows.</summary>
+    public KeyLevel? Level { get; init; }
+
     public IndexScan? Index => index;
 
     /// <summary>Whether there is neither a filter nor an index, so that the rows read are the rows returned.</summary>
@@ -38,6 +41,11 @@ internal sealed class RangeCursor(RowForm form, RowFilter? filter, IndexScan? in
     /// <param name="positions">Keys of the table, or with an index its <see cref="IndexScan.Positions"/>.</param>
     public Candidates Read(IRowReader view, string table, KeyRange positions, long revision, bool descending)
     {
+        if (Level is not null)
+        {
+            return new Candidates(this, Level.Read(view, table, positions, revision, descending).GetEnumerator());
+        }
+
         var rows = index is null
             ? view.List(table, positions, revision, descending, IsFilterPushedDown ? Skips : null)
             : index.Read(view, positions, revision, descending);
@@ -68,7 +76,7 @@ internal sealed class RangeCursor(RowForm form, RowFilter? filter, IndexScan? in
         var isPlaceholder = row.Key.IsEmpty;
         Scanned += isPlaceholder ? 0 : 1;
         var isMatch = !isPlaceholder && (IsFilterPushedDown ? _storeFoundMatch : PassesFilter(row));
-        return new Candidate(row, position, isMatch, bytesRead);
+        return new Candidate(Level?.ItemOf(row) ?? row, position, isMatch, bytesRead);
     }
 
     private bool PassesFilter(Row row) =>

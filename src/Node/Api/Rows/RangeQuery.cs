@@ -23,6 +23,9 @@ internal sealed record RangeQuery
     /// <summary>The complete range of keys, over all pages.</summary>
     public KeyRange Range { get; init; }
 
+    /// <summary>The level whose folders replace their rows; null to list every row.</summary>
+    public KeyLevel? Level { get; init; }
+
     /// <summary>The maximum number of rows in the response; null for all.</summary>
     public int? Limit { get; init; }
 
@@ -61,6 +64,11 @@ internal sealed record RangeQuery
                 text.Append(culture, $"{column.Length}/{operand.Length}/{comparison}/{column}{operand}");
             }
 
+            if (Level is { } level)
+            {
+                text.Append(culture, $"{level.PrefixLength}:{Convert.ToHexString(level.Separator.Span)}/");
+            }
+
             text.Append(culture, $"{History.ClusterId:x16}/{History.Epoch}/{KeysOnly}/{Descending}/{Revision}/");
             text.Append(culture, $"{Range.Start.Length}/");
             return XxHash3.HashToUInt64([
@@ -75,20 +83,27 @@ internal sealed record RangeQuery
     public KeyRange Rest => After is { } page ? Continue(page.Key) : Range;
 
     /// <summary>
-    /// The keys after <paramref name="key"/>, in the query's order. Only <see cref="Range"/> was authorized, and the
-    /// key may come from a client, so the result never leaves that range.
+    /// The keys after <paramref name="key"/> and its folder, in the query's order. Only <see cref="Range"/> was
+    /// authorized, and the key may come from a client, so the result never leaves that range.
     /// </summary>
-    public KeyRange Continue(ReadOnlyMemory<byte> key) =>
-        Descending
+    public KeyRange Continue(ReadOnlyMemory<byte> key)
+    {
+        if (Level?.After(key, Range, Descending) is { } afterFolder)
+        {
+            return afterFolder;
+        }
+
+        // A key followed by a zero byte is the lowest key after it.
+        return Descending
             ? Range with
             {
                 End = Range.Clamp(key),
             }
             : Range with
             {
-                // A key followed by a zero byte is the lowest key after it.
                 Start = Range.Clamp((byte[])[.. key.Span, 0]),
             };
+    }
 
     /// <summary>
     /// Whether a token can come from this query: it has the query's hash, and its key is in the range. A token has only

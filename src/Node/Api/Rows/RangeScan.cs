@@ -286,7 +286,7 @@ internal sealed class RangeScan(RangeQuery query)
         }
 
         var problem = IndexScan.Choose(view, revision, _query, filter, out var index);
-        _cursor = new RangeCursor(form, filter, index);
+        _cursor = new RangeCursor(form, filter, index) { Level = _query.Level };
         return problem;
     }
 

@@ -68,7 +68,7 @@ internal sealed class RangeWriter(
     public bool Write(Row row, long? ttlMs = null, int conflicts = 0)
     {
         // Format before measuring, because the table's defaults can make a short row long.
-        row = ItemWriter.Format(row, form, keysOnly);
+        row = ItemWriter.Format(row, form, keysOnly || KeyLevel.IsFolder(row));
         // Reserve for the worst case, in which every byte of text must be escaped.
         var maxBytes =
             (ResponseSlice.MaxEscapedBytes * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
@@ -144,7 +144,15 @@ internal sealed class RangeWriter(
 
     private void WriteNow(Row row, long? ttlMs, int conflicts = 0)
     {
-        ItemWriter.WriteFormatted(_json, row, form, keysOnly, ttlMs, conflicts);
+        if (KeyLevel.IsFolder(row))
+        {
+            ItemWriter.WriteFolder(_json, row.Key.Span);
+        }
+        else
+        {
+            ItemWriter.WriteFormatted(_json, row, form, keysOnly, ttlMs, conflicts);
+        }
+
         if (asLines)
         {
             EndLine();

@@ -13,8 +13,8 @@ internal struct QueryParameters
     /// <summary>Parameters that may be repeated.</summary>
     private static readonly FrozenSet<string> _lists = FrozenSet.Create("where", "fence", "guard", "exclude");
 
-    /// <summary>Parameters that are keys or prefixes, and so may be any bytes.</summary>
-    private static readonly FrozenSet<string> _keyParameters = FrozenSet.Create("prefix", "start", "end");
+    /// <summary>Parameters that are keys or parts of keys, and so may be any bytes.</summary>
+    private static readonly FrozenSet<string> _keyParameters = FrozenSet.Create("prefix", "start", "end", "separator");
 
     private ParameterList? _parameters;
 

@@ -19,6 +19,7 @@ internal static class RangeParameters
         "prefix",
         "start",
         "end",
+        "separator",
         "limit",
         "after",
         "keys",
@@ -44,10 +45,12 @@ internal static class RangeParameters
         long? revision = null;
         int? limit = null;
         PageToken? after = null;
+        KeyLevel? level = null;
         ImmutableArray<Where> filters = [];
         var index = TableNames.HasObjects(table) ? query.Take("index") : null;
         var problem =
-            ReadRange(in query, table, out var keyRange)
+            ReadRange(in query, table, out var keyRange, out var prefix)
+            ?? ReadLevel(in query, table, prefix?.Length ?? 0, index is not null, out level)
             ?? query.TakeFlag("keys", out keys)
             ?? query.TakeFlag("count", out count)
             ?? ReadOrder(in query, out descending)
@@ -60,6 +63,11 @@ internal static class RangeParameters
         if (problem is not null)
         {
             return problem;
+        }
+
+        if (count && level is not null)
+        {
+            return RejectWithSeparator("count");
         }
 
         if (count && (limit is not null || after is not null))
@@ -77,6 +85,7 @@ internal static class RangeParameters
             Filters = filters,
             Index = index,
             Range = keyRange,
+            Level = level,
             Limit = limit,
             After = after,
             KeysOnly = keys,
@@ -100,13 +109,16 @@ internal static class RangeParameters
     }
 
     /// <summary>Parses the prefix, and the bounds that narrow it.</summary>
-    public static Problem? ReadRange(in QueryParameters query, string table, out KeyRange range)
+    public static Problem? ReadRange(in QueryParameters query, string table, out KeyRange range) =>
+        ReadRange(in query, table, out range, out _);
+
+    private static Problem? ReadRange(in QueryParameters query, string table, out KeyRange range, out byte[]? prefix)
     {
         range = KeyRange.All;
         byte[]? start = null;
         byte[]? end = null;
         var problem =
-            query.TakeBound("prefix", out var prefix, table)
+            query.TakeBound("prefix", out prefix, table)
             ?? query.TakeBound("start", out start, table)
             ?? query.TakeBound("end", out end, table);
         if (problem is not null)
@@ -120,6 +132,39 @@ internal static class RangeParameters
             : null;
     }
 
+    /// <summary>Reads the separator. Call it before the parameters that it excludes are consumed.</summary>
+    private static Problem? ReadLevel(
+        in QueryParameters query,
+        string table,
+        int prefixLength,
+        bool hasIndex,
+        out KeyLevel? level
+    )
+    {
+        level = null;
+        if (query.TakeBytes("separator") is not { } separator)
+        {
+            return null;
+        }
+
+        if (separator.Length is 0 or > FieldLimits.MaximumKeyLength)
+        {
+            return Problem.Malformed("separator", $"separator must have 1 to {FieldLimits.MaximumKeyLength} bytes");
+        }
+
+        level = new KeyLevel(prefixLength, separator);
+        return hasIndex ? RejectWithSeparator("index")
+            : query.Has("where") ? RejectWithSeparator("where")
+            : query.Has("sort") ? RejectWithSeparator("sort")
+            : Keys.Check("separator", separator, mayBeEmpty: false, table);
+    }
+
+    private static Problem RejectWithSeparator(string name) =>
+        Problem.Malformed(
+            "separator",
+            $"separator can't be combined with {name}: it lists folders in key order, and does not read their rows"
+        );
+
     private static Problem? ReadOrder(in QueryParameters query, out bool descending)
     {
         var order = query.Take("order");
@@ -129,7 +174,7 @@ internal static class RangeParameters
             : Problem.Malformed("order", $"order must be asc or desc, not '{order}'");
     }
 
-    private static Problem? ReadLimit(in QueryParameters query, out int? limit)
+    public static Problem? ReadLimit(in QueryParameters query, out int? limit)
     {
         limit = null;
         if (query.Take("limit") is not { } text)

@@ -24,6 +24,12 @@ internal static class RangeSpec
         InQuery("prefix", Text, "Only rows with this key prefix. start and end narrow it."),
         .. _bounds,
         InQuery(
+            "separator",
+            Text.AtLeast(1),
+            "Lists one level of keys. The keys that have the separator after the prefix are returned as folders, "
+                + "each once. It can't be combined with where, index, sort or count."
+        ),
+        InQuery(
             "limit",
             Int.Between(1, RangeParameters.MaxPageSize),
             "The maximum number of rows in the response; without it every row is streamed."
@@ -55,6 +61,13 @@ internal static class RangeSpec
         ObjectOf(Required("revision", Long), Required("deleted", Long))
     );
 
+    private static readonly Field _folder = Optional(
+        "folder",
+        Exactly(true),
+        "With separator: the item stands for the rows whose keys begin with key. It has no value, and its "
+            + "revision, created and version are 0."
+    );
+
     private static readonly Schema _count = Named(
         "Count",
         ObjectOf(Required("revision", Long), Required("count", Long))
@@ -69,6 +82,7 @@ internal static class RangeSpec
         ObjectOf(
                 Required("key", Text),
                 CommonSpec.Key64,
+                _folder,
                 Optional("value", Text),
                 Optional("value64", Base64Text),
                 Optional("contentType", Text.OrNull()),
@@ -92,6 +106,7 @@ internal static class RangeSpec
         "JsonItem",
         ObjectOf(
                 Required("key", Text),
+                _folder,
                 Optional("value", AnyObject),
                 Optional("contentType", Text),
                 Required("revision", Long),

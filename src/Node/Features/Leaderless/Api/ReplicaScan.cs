@@ -92,7 +92,8 @@ internal sealed class ReplicaScan(
         _page = _page with { Rows = [] };
         foreach (var (key, row) in rows)
         {
-            if (filter is not null && !filter.Accepts(row.Value.Span))
+            var isInListedFolder = query.Level?.AreInOneFolder(_lastKey, key) == true;
+            if (isInListedFolder || (filter is not null && !filter.Accepts(row.Value.Span)))
             {
                 continue;
             }
@@ -105,7 +106,7 @@ internal sealed class ReplicaScan(
             }
 
             var responseRow = new Row(key, row.Value, SystemTables.ContentType, row.Revision, row.Created, row.Version);
-            if (output?.Write(responseRow, row.TtlMs, row.Conflicts) == false)
+            if (output?.Write(query.Level?.ItemOf(responseRow) ?? responseRow, row.TtlMs, row.Conflicts) == false)
             {
                 // The output has no space for this row. After it was sent, the next page starts with this row again.
                 _page = _page with
@@ -125,8 +126,20 @@ internal sealed class ReplicaScan(
         {
             // A token names the last key that was scanned. In descending order, that key is the rest's exclusive end.
             // In ascending order, the rest starts at that key plus a zero byte, which is cut off again.
-            Next = new PageToken(revision, query.Hash, query.Descending ? rest.End : rest.Start[..^1]).ToString();
-            return false;
+            var scanned = query.Descending ? rest.End : rest.Start[..^1];
+
+            // A token in a folder would skip it, although it may not be listed yet.
+            if (query.Level?.FolderOf(scanned) is not { IsEmpty: false })
+            {
+                Next = new PageToken(revision, query.Hash, scanned).ToString();
+                return false;
+            }
+        }
+
+        // The next page begins after the folder that was listed last.
+        if (_page.Rest is { } unread && query.Level?.After(_lastKey, unread, query.Descending) is { } after)
+        {
+            _page = _page with { Rest = after.HasKeys() ? after : null };
         }
 
         return _page.Rest is not null;
