@@ -16,7 +16,7 @@ namespace RaftCluster.StateMachine;
 ///          and, if the row is on a lease, by 0xF0, lease:i64
 /// </code>
 /// All other numbers are little-endian. The hash leaves out term and index, because they describe the log entry and
-/// not the rows.
+/// not the rows. For the same reason it takes an expiry as a delete.
 /// </summary>
 internal sealed class ChangeList
 {
@@ -93,8 +93,20 @@ internal sealed class ChangeList
         }
     }
 
-    public void AddDelete(in RowMetadata before, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
+    public void AddDelete(
+        in RowMetadata before,
+        ReadOnlySpan<byte> table,
+        ReadOnlySpan<byte> key,
+        bool isExpiry = false
+    )
+    {
+        var start = _length;
         Add(ChangeOperation.Delete, table, key, before.Revision);
+        if (isExpiry)
+        {
+            _record[start] = (byte)ChangeOperation.Expire;
+        }
+    }
 
     /// <summary>Records that all rows of a range were removed at once.</summary>
     public void AddClear(ReadOnlySpan<byte> table, KeyRange range, TableSize size)

@@ -15,4 +15,10 @@ public enum ChangeOperation : byte
     /// unless <see cref="IChangeIterator.ShowsRanges"/> is set.
     /// </summary>
     Clear = 4,
+
+    /// <summary>
+    /// The row was deleted because its TTL or its lease ran out. A reader of the change log sees a
+    /// <see cref="Delete"/>, except in <see cref="IChangeIterator.ExactKind"/>.
+    /// </summary>
+    Expire = 5,
 }

@@ -43,7 +43,10 @@ internal ref struct ChangeReader
 
     public uint Count { get; }
 
-    public ChangeOperation Kind { get; private set; }
+    /// <summary>The kind of change. An expiry counts as a delete.</summary>
+    public readonly ChangeOperation Kind => ExactKind == ChangeOperation.Expire ? ChangeOperation.Delete : ExactKind;
+
+    public ChangeOperation ExactKind { get; private set; }
 
     public ReadOnlySpan<byte> Table { get; private set; }
 
@@ -75,8 +78,8 @@ internal ref struct ChangeReader
             return false;
         }
 
-        Kind = (ChangeOperation)_reader.U8("operation");
-        _reader.Require(Kind is >= ChangeOperation.Insert and <= ChangeOperation.Clear, "operation is unknown");
+        ExactKind = (ChangeOperation)_reader.U8("operation");
+        _reader.Require(ExactKind is >= ChangeOperation.Insert and <= ChangeOperation.Expire, "operation is unknown");
         Table = _reader.Slice(_reader.U8("table length"), "table");
         Key = _reader.Key("key");
         if (Kind == ChangeOperation.Clear)

@@ -43,6 +43,9 @@ public interface IChangeIterator : IDisposable
 
     ChangeOperation Kind { get; }
 
+    /// <summary>As <see cref="Kind"/>, but <see cref="ChangeOperation.Expire"/> for a row that has expired.</summary>
+    ChangeOperation ExactKind => Kind;
+
     /// <summary>The name of the row's table, in UTF-8; valid until the next move.</summary>
     ReadOnlySpan<byte> Table { get; }
 

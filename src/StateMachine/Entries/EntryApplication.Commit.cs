@@ -97,7 +97,7 @@ internal sealed partial class EntryApplication
         if (_shared is { Any: true, Rules.ReplicatesExpiry: true } && !isStamped)
         {
             // This comes first: once an unused lease is gone, a client's delete of its last row looks like an expiry.
-            RowExpiry.ExpireAll(overlay, _shared);
+            RowExpiry.ExpireAll(overlay, _shared, _rules.RecordsExpiries);
         }
 
         TransactionEvaluation.EndUnusedLeases(overlay);
@@ -145,10 +145,11 @@ internal sealed partial class EntryApplication
 
     private void Write(OverlayRow row, long revision, long time)
     {
+        var isExpiry = row.HasExpired && _rules.RecordsExpiries;
         if (row.IsHidden)
         {
             _rows.Hide(row.Id, row.BytesBefore!.Value, revision);
-            _changes.AddDelete(row.Before, row.Id.Table, row.Id.Key);
+            _changes.AddDelete(row.Before, row.Id.Table, row.Id.Key, isExpiry);
             return;
         }
 
@@ -172,7 +173,7 @@ internal sealed partial class EntryApplication
         else
         {
             _rows.Remove(revision);
-            _changes.AddDelete(found, row.Id.Table, row.Id.Key);
+            _changes.AddDelete(found, row.Id.Table, row.Id.Key, isExpiry);
         }
     }
 

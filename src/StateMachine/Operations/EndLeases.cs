@@ -71,10 +71,13 @@ public abstract partial record Operation
                 return new OperationResult.LeasesEnded(Leases: 0, Rows: 0);
             }
 
+            rows.IsExpiring = isExpiry;
+
             // For a revocation, a left-over lease has ended. An expiry skips each id that now belongs to a newer lease.
             var (leases, deletedRows) = isExpiry
                 ? LeaseRules.End(rows, [.. Ids.Where(IsSameLease)])
                 : LeaseRules.End(rows, [.. Ids.Where(id => !LeftOverLeases.Has(rows, id))]);
+            rows.IsExpiring = false;
             return new OperationResult.LeasesEnded(leases, deletedRows);
 
             bool IsSameLease(long id, int index) => CreatedOf(rows, id) == (Created.IsEmpty ? id : Created[index]);

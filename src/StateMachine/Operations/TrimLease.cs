@@ -69,6 +69,7 @@ public abstract partial record Operation
 
             // This tells shared tables that the rows expire, although their lease still exists.
             rows.TrimmedLease = Lease;
+            rows.IsExpiring = Term != 0;
             var deletedRows = 0L;
             foreach (var (table, key) in Rows)
             {
@@ -78,6 +79,7 @@ public abstract partial record Operation
                 }
             }
 
+            rows.IsExpiring = false;
             return new OperationResult.LeasesEnded(Leases: 0, Rows: deletedRows);
         }
 

@@ -63,6 +63,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// </summary>
     public long TrimmedLease { get; set; }
 
+    /// <summary>While this is set, the rows that are deleted count as expired.</summary>
+    public bool IsExpiring { get; set; }
+
     /// <summary>The leases that have lost all their rows because they end; null for none.</summary>
     public HashSet<long>? EmptiedLeases { get; private set; }
 
@@ -245,6 +248,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
 
         SetMetadata(row, RowMetadata.None);
         row.Value = default;
+        row.HasExpired = IsExpiring;
         return true;
     }
 

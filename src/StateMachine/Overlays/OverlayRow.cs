@@ -16,6 +16,9 @@ internal sealed class OverlayRow(RowId id, in RowMetadata before)
     /// <summary>Whether the store will only hide the removed row, and move it to the history later.</summary>
     public bool IsHidden { get; set; }
 
+    /// <summary>For a removed row: whether its TTL or its lease ran out.</summary>
+    public bool HasExpired { get; set; }
+
     /// <summary>The row's current metadata; none if the row was removed.</summary>
     public RowMetadata Metadata { get; set; } = before;
 

@@ -79,13 +79,13 @@ internal sealed class RecordedApplication(IRowChanges rows)
 
     /// <summary>Replays a delete.</summary>
     /// <exception cref="HistoryMismatchException">The row does not exist.</exception>
-    public void Remove(in RowId row)
+    public void Remove(in RowId row, bool isExpiry)
     {
         var found = Find(ChangeOperation.Delete, row);
         var leasesBefore = LeasesOfLock(row, rows.FoundValue);
         RowDeadlines.OnWrite(rows, row, existed: true, value: [], _transaction.Revision, _transaction.Time);
         rows.Remove(_transaction.Revision);
-        _changes.AddDelete(found, row.Table, row.Key);
+        _changes.AddDelete(found, row.Table, row.Key, isExpiry);
         if (found.Lease > 0)
         {
             leasesBefore.Add(found.Lease);

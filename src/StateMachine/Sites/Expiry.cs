@@ -10,7 +10,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// 0                                        never                           IsNever
 /// below FirstClientLeaseDeadline           at that time                    IsTimed
 /// FirstClientLeaseDeadline + a site's hash when a lease of that site ends  IsOnClientLease
-/// MaxDeadline                              has expired for good            Final
+/// MaxDeadline                              has expired for good            Final, RanOut
 /// </code>
 /// </remarks>
 /// <param name="Deadline">
@@ -38,6 +38,12 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
     /// deadline, so no keep-alive brings the version back. Its TTL and id only need to be valid, which 0 is not.
     /// </summary>
     internal static Expiry Final { get; } = new(MaxDeadline, MaxDeadline / MicrosPerMs, SharedId: 1);
+
+    /// <summary>
+    /// As <see cref="Final"/>, and says that the lease ran out and was not revoked. Only its TTL differs, so it merges
+    /// like that one, also at a site that does not know it.
+    /// </summary>
+    internal static Expiry RanOut { get; } = Final with { TtlMs = Final.TtlMs - 1 };
 
     /// <summary>The expiry of a version that never expires. It is the default value.</summary>
     internal static Expiry Never => default;

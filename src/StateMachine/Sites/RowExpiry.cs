@@ -29,7 +29,8 @@ namespace RaftCluster.StateMachine.Sites;
 internal static partial class RowExpiry
 {
     /// <summary>Expires the versions whose leases ended in this transaction. All other versions stay.</summary>
-    public static void ExpireAll(Overlay rows, SharedTables shared)
+    /// <param name="recordsExpiries">Whether a tombstone says that a client's lease ran out.</param>
+    public static void ExpireAll(Overlay rows, SharedTables shared, bool recordsExpiries)
     {
         var removed = rows.Changes.Where(row => ExpiryLeases.WasRemovedByLease(rows, row)).ToList();
         // Older concurrent versions go first, or they would briefly become the row.
@@ -42,13 +43,19 @@ internal static partial class RowExpiry
         {
             if (shared.Find(row.Id.Table) is { } table)
             {
-                ExpireNewest(rows, shared, table, row);
+                ExpireNewest(rows, shared, table, row, hasRunOut: recordsExpiries && row.HasExpired);
             }
         }
     }
 
     // Expires the version that readers saw. If an older concurrent version is left, it becomes the row.
-    private static void ExpireNewest(Overlay rows, SharedTables shared, SharedTable table, OverlayRow row)
+    private static void ExpireNewest(
+        Overlay rows,
+        SharedTables shared,
+        SharedTable table,
+        OverlayRow row,
+        bool hasRunOut
+    )
     {
         var key = row.Id.Key;
         var recordKey = SharedRows.RecordKeyOf(table.Name, row.Id.Key);
@@ -60,7 +67,9 @@ internal static partial class RowExpiry
             : SharedRecord.Read(stored.Value);
         var versions = WithoutNewest(rows, shared, table, before.Versions);
         var wasLastVersion = before.Versions.Versions.Length == 1;
-        var expiries = wasLastVersion ? MarkAsExpired(before.Expiries, versions.Newest!) : before.Expiries;
+        // The other sites can tell that a TTL ran out by its deadline, but a client's lease has none.
+        var end = hasRunOut && !before.Expiries.OfRow(before.Versions).IsTimed ? Expiry.RanOut : Expiry.Final;
+        var expiries = wasLastVersion ? MarkAsExpired(before.Expiries, versions.Newest!, end) : before.Expiries;
         var after = new SharedRecord(key, versions) { Expiries = ExpiriesToStore(shared, expiries, versions, before) };
         SharedRows.Store(rows, recordKey, WithExpiredValues(rows, shared, table, after, before), before.Versions);
 
@@ -117,12 +126,12 @@ internal static partial class RowExpiry
 
     /// <summary>
     /// Makes sure that an expired row's tombstone has an expiry, because it would otherwise look like a client's
-    /// delete. If its stamp has no deadline, it gets <see cref="Expiry.Final"/>, which no keep-alive can undo. That is
+    /// delete. If its stamp has no deadline, it gets <paramref name="end"/>, which no keep-alive can undo. That is
     /// always so for a row that is merged by columns, whose delete has a new stamp. The writes in such a row keep their
     /// own deadlines, and may still be revived.
     /// </summary>
-    private static Expiries MarkAsExpired(Expiries expiries, RowVersion tombstone) =>
-        expiries.Of(tombstone.Stamp).IsTimed ? expiries : expiries.With(tombstone.Stamp, Expiry.Final);
+    private static Expiries MarkAsExpired(Expiries expiries, RowVersion tombstone, Expiry end) =>
+        expiries.Of(tombstone.Stamp).IsTimed ? expiries : expiries.With(tombstone.Stamp, end);
 
     /// <summary>
     /// The expiries of the remaining versions. They also include the deadlines of the writes that have expired, so that

@@ -14,6 +14,32 @@ namespace RaftCluster.StateMachine.Sites;
 // At A the row must leave the lease, or the lease's end would delete B's write.
 internal readonly partial struct RowMerge
 {
+    /// <summary>In microseconds. A link applies nothing from a site whose clock is further ahead than this.</summary>
+    private const long MaxClockLead = 60 * TimeSpan.MicrosecondsPerSecond;
+
+    /// <summary>
+    /// Whether a tombstone stands for a TTL or a lease that ran out, rather than for a delete or a revocation. Of two
+    /// sites, either may expire a row first, and the readers at both must get an expiry.
+    /// </summary>
+    /// <param name="ofTombstone">The expiry that the record lists for it; never for a client's delete.</param>
+    /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
+    private bool HasRunOut(Expiry ofTombstone, long currentLease)
+    {
+        if (ofTombstone.IsNever || ofTombstone == Expiry.RanOut)
+        {
+            return !ofTombstone.IsNever;
+        }
+
+        // The tombstone of a row that is merged by columns has no deadline, but the row's lease here has.
+        var expiry =
+            !ofTombstone.IsTimed && ExpiryLeases.Find(rows, currentLease) is { } lease
+                ? ExpiryLeases.StoredExpiry(currentLease, lease)
+                : ofTombstone;
+
+        // Revoking the lease of a TTL leaves the same tombstone, but before the deadline.
+        return expiry.IsTimed && expiry.Deadline <= rows.Time + MaxClockLead;
+    }
+
     /// <summary>
     /// The expiries of a stored row. If the record has none, as for a row from before the sharing or from older merge
     /// rules, the lease supplies them.

@@ -246,7 +246,9 @@ internal readonly partial struct RowMerge(
         var newest = result.Newest!;
         if (newest.IsDelete)
         {
+            rows.IsExpiring = HasRunOut(record.Expiries.Of(newest.Stamp), currentLease);
             rows.Delete(table.Name, key.Span);
+            rows.IsExpiring = false;
             return;
         }
 

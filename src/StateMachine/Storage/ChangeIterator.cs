@@ -96,6 +96,8 @@ internal sealed class ChangeIterator : IChangeIterator
 
     public ChangeOperation Kind { get; private set; }
 
+    public ChangeOperation ExactKind { get; private set; }
+
     public ReadOnlySpan<byte> Table => _rowKey.AsSpan(1, _tableLength);
 
     public ReadOnlySpan<byte> Key => _rowKey.AsSpan(1 + _tableLength, _rowKeyLength - 1 - _tableLength);
@@ -262,6 +264,7 @@ internal sealed class ChangeIterator : IChangeIterator
         _nextOffset = record.Offset;
         _previousRevision = record.Previous;
         Kind = record.Kind;
+        ExactKind = record.ExactKind;
         _tableLength = record.Table.Length;
         _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, record.Key);
     }
@@ -300,7 +303,7 @@ internal sealed class ChangeIterator : IChangeIterator
         }
 
         _previousRevision = _rowsOfRange.Previous;
-        Kind = ChangeOperation.Delete;
+        Kind = ExactKind = ChangeOperation.Delete;
         _rowKeyLength = 1 + _tableLength + _rowsOfRange.Key.Length;
         RowKey.EnsureCapacity(ref _rowKey, _rowKeyLength);
         _rowsOfRange.Key.CopyTo(_rowKey.AsSpan(1 + _tableLength));

@@ -84,9 +84,9 @@ public sealed class HistoryReplay : IDisposable
 
     /// <summary>Replays a delete.</summary>
     /// <exception cref="HistoryMismatchException">The row does not exist.</exception>
-    public void Remove(byte[] table, byte[] key)
+    public void Remove(byte[] table, byte[] key, bool isExpiry = false)
     {
-        _application.Remove(new RowId(table, key));
+        _application.Remove(new RowId(table, key), isExpiry);
         _progress.OnRemove(table, key);
     }
 

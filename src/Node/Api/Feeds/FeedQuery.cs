@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Changes;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine;
@@ -48,6 +49,14 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             {
                 Retryable = true,
             };
+        }
+
+        if (Filter.NamesExpiries && node.Consensus.StateVersion is < EntryFormats.RecordedExpiries and var version)
+        {
+            return Rejections.OfProposal(
+                new Proposal.TooNew(EntryFormats.RecordedExpiries, version),
+                isRetryable: true
+            );
         }
 
         // The client has sent a session token. SessionNonce, which tells this cluster's tokens from those of another,

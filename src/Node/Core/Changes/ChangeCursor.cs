@@ -401,7 +401,8 @@ internal sealed class ChangeCursor : IDisposable
         {
             Position++;
             var takesMore =
-                !_subscriber.Filter.Wants(iterator.Kind, iterator.Table, iterator.Key) || receiver.Receive(iterator);
+                !_subscriber.Filter.Wants(iterator.ExactKind, iterator.Table, iterator.Key)
+                || receiver.Receive(iterator);
             // The receiver did not accept this change, so the next slice starts with it.
             if (!takesMore && receiver.LacksMemory)
             {

@@ -35,7 +35,7 @@ internal sealed class ChangeFilter
     /// <summary>Creates a filter for the changes that meet all conditions.</summary>
     /// <param name="table">The rows' table; null for every table.</param>
     /// <param name="prefix">What their keys begin with; empty for every key.</param>
-    /// <param name="operations">The kinds of change; empty for all.</param>
+    /// <param name="operations">The kinds of change; empty for all. Deletes include expiries.</param>
     public ChangeFilter(string? table = null, byte[]? prefix = null, params ReadOnlySpan<ChangeOperation> operations)
     {
         TableName = table;
@@ -44,6 +44,11 @@ internal sealed class ChangeFilter
         foreach (var operation in operations)
         {
             _wantedOperationBits |= BitOf(operation);
+            NamesExpiries |= operation == ChangeOperation.Expire;
+            if (operation == ChangeOperation.Delete)
+            {
+                _wantedOperationBits |= BitOf(ChangeOperation.Expire);
+            }
         }
 
         _wantedOperationBits = _wantedOperationBits == 0 ? byte.MaxValue : _wantedOperationBits;
@@ -55,6 +60,9 @@ internal sealed class ChangeFilter
     public byte[]? Table { get; }
 
     public byte[] Prefix { get; }
+
+    /// <summary>Whether it asks for expiries as such, and not only as deletes.</summary>
+    public bool NamesExpiries { get; }
 
     public bool WantsTable(ReadOnlySpan<byte> table) =>
         Table is null ? !(IsSystemTable(table) && IsHidden(table)) : table.SequenceEqual(Table);

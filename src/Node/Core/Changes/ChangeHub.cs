@@ -359,7 +359,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         {
             while (iterator.NextChange())
             {
-                _interests.Find(iterator.Kind, iterator.Table, iterator.Key, _found);
+                _interests.Find(iterator.ExactKind, iterator.Table, iterator.Key, _found);
                 if (_found.Count >= 2 * _interests.Count)
                 {
                     // A range of many rows finds the same readers again and again.

@@ -57,7 +57,15 @@ internal sealed class ChangeJson : IDisposable
     /// Writes the iterator's current change, with the versions that <see cref="RowShaper"/> has read.
     /// </summary>
     public void WriteChange(IBufferWriter<byte> output, IChangeIterator iterator, (Row? Before, Row? After) versions) =>
-        WriteChange(output, NameOf(iterator.Kind), iterator.Table, iterator.Key, versions, iterator.ReadSite());
+        WriteChange(
+            output,
+            NameOf(iterator.Kind),
+            iterator.Table,
+            iterator.Key,
+            versions,
+            iterator.ReadSite(),
+            hasExpired: iterator.ExactKind == ChangeOperation.Expire
+        );
 
     /// <summary>Writes a change from its parts.</summary>
     public void WriteChange(
@@ -66,7 +74,8 @@ internal sealed class ChangeJson : IDisposable
         ReadOnlySpan<byte> table,
         ReadOnlySpan<byte> key,
         (Row? Before, Row? After) versions,
-        string? site
+        string? site,
+        bool hasExpired
     )
     {
         var (before, after) = versions;
@@ -74,6 +83,11 @@ internal sealed class ChangeJson : IDisposable
         WriteVersion("before"u8, table, before);
         WriteVersion("after"u8, table, after);
         WriteLease(after ?? before);
+        if (hasExpired)
+        {
+            _json.WriteBoolean("expired"u8, true);
+        }
+
         if (site is not null)
         {
             _json.WriteString("site"u8, site);

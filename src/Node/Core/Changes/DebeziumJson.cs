@@ -37,6 +37,7 @@ internal sealed class DebeziumJson(string cluster, bool hasKeyColumn)
         WriteMember(output, ",\"key\":"u8, change.Key);
         WriteMember(output, ",\"key64\":"u8, change.Key64);
         WriteMember(output, ",\"site\":"u8, change.Site);
+        WriteMember(output, ",\"expired\":"u8, change.Expired);
         WriteMember(output, ",\"id\":"u8, change.Id);
         WriteNumber(output, ",\"revision\":"u8, change.Revision);
         WriteNumber(output, ",\"ts_ms\":"u8, change.Milliseconds);

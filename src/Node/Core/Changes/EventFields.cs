@@ -32,6 +32,8 @@ internal ref struct EventFields
     /// <summary>The site that wrote the change.</summary>
     public ReadOnlySpan<byte> Site { get; private set; }
 
+    public ReadOnlySpan<byte> Expired { get; private set; }
+
     public ReadOnlySpan<byte> At { get; private set; }
 
     /// <summary>That time in milliseconds since 1970.</summary>
@@ -85,6 +87,9 @@ internal ref struct EventFields
                     break;
                 case var _ when name.SequenceEqual("site"u8):
                     fields.Site = value;
+                    break;
+                case var _ when name.SequenceEqual("expired"u8):
+                    fields.Expired = value;
                     break;
             }
         }

@@ -178,7 +178,7 @@ internal sealed class RenderedEvent
             _names.Write(iterator.Key);
             _pieces.Add(
                 new Piece(
-                    iterator.Kind,
+                    iterator.ExactKind,
                     (byte)iterator.Table.Length,
                     iterator.Key.Length,
                     name,

@@ -21,6 +21,7 @@ internal static class FeedParameters
         ("insert", ChangeOperation.Insert),
         ("update", ChangeOperation.Update),
         ("delete", ChangeOperation.Delete),
+        ("expire", ChangeOperation.Expire),
     ];
 
     /// <summary>Parses the query, and the position at which a reconnecting reader continues.</summary>

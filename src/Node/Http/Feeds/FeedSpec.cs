@@ -32,6 +32,7 @@ internal static class FeedSpec
             Required("after", _row),
             Optional("lease", Long, "The lease that the row is attached to, if any."),
             CommonSpec.AsText("lease"),
+            Optional("expired", Bool, "Present on a delete if the row's ttl or lease ran out."),
             Optional("site", Text, "In a shared table: the site that wrote the change."),
             Optional("revision", Long, "With snapshot: the revision of the row's last change.")
         )
@@ -56,7 +57,7 @@ internal static class FeedSpec
         ObjectOf(
             Required("before", AnyObject.OrNull()),
             Required("after", AnyObject.OrNull()),
-            Required("source", AnyObject, "The cluster's name, and the change's table, key and revision."),
+            Required("source", AnyObject, "The cluster's name, and the change's table, key, revision and expired."),
             Required("op", Words("c", "u", "d", "r")),
             Required("ts_ms", Long)
         )
@@ -120,7 +121,8 @@ internal static class FeedSpec
                 InQuery(
                     "op",
                     Text.Examples("insert,update"),
-                    "Only these kinds of changes, comma separated. The initial rows of from=0 are always sent."
+                    "Only these kinds of changes, comma separated: insert, update, delete (which includes expiries) "
+                        + "or expire. The initial rows of from=0 are always sent."
                 ),
                 InQuery(
                     "format",
@@ -183,6 +185,6 @@ internal static class FeedSpec
                     IsOfGetOnly = true,
                 },
             ],
-            Problems = [Compacted, NotCaughtUp, Overloaded],
+            Problems = [Compacted, NotCaughtUp, Overloaded, NotSupported],
         };
 }

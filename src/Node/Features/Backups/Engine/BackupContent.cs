@@ -126,7 +126,7 @@ internal static class BackupContent
                 }
                 else
                 {
-                    encoder.Add(changes.Kind, changes.Table, changes.Key, changes.ReadAfter());
+                    encoder.Add(changes.ExactKind, changes.Table, changes.Key, changes.ReadAfter());
                 }
 
                 await WriteFullPiecesAsync(writer, encoder, token);

@@ -212,8 +212,8 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                     store?.Write(operation, table, key, version, contentType, value);
                     Report(transaction, table, key, version.Created, value);
                     break;
-                case ChangeOperation.Delete:
-                    store?.Remove(table, key);
+                case ChangeOperation.Delete or ChangeOperation.Expire:
+                    store?.Remove(table, key, isExpiry: operation == ChangeOperation.Expire);
                     Report(transaction, table, key, created: 0, value: null);
                     break;
                 case ChangeOperation.Clear:

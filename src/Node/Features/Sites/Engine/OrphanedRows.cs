@@ -119,11 +119,12 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
             ending = [.. RowsNotSharedWith(rows, orphans.Lease, leaseSite)];
         }
 
+        // With a Raft term, the rows count as expired. A lease that has already ended may have been revoked.
+        var term = orphans.HasLeaseEnded ? 0 : local.Consensus.LedTerm;
         foreach (var chunk in ending.Chunk(RowsPerBatch))
         {
-            // TrimLease removes these rows and keeps the lease. With a Raft term it would take effect only in that
-            // term, as an expiry does. With 0 it always does, like a revocation.
-            var trim = new Operation.TrimLease(orphans.Lease, orphans.Created, Term: 0, [.. chunk]);
+            // TrimLease removes these rows and keeps the lease.
+            var trim = new Operation.TrimLease(orphans.Lease, orphans.Created, term, [.. chunk]);
             _ = await local.ProposeAsync(Transaction.Of(trim), stop);
         }
     }

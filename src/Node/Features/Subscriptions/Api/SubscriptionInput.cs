@@ -44,8 +44,7 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         {
             Table = reader.Text("table"),
             Prefix = reader.Text("prefix") ?? "",
-            // Start with all operations, and remove those that "on" does not list. Without "on", all stay.
-            On = defaults.On.RemoveAll(operation => on?.Contains(SubscriptionDefinition.NameOf(operation)) == false),
+            On = on is { } names ? SubscriptionDefinition.OperationsOf(names) : defaults.On,
             Where =
                 ReadStrings(
                     reader,

@@ -15,6 +15,9 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </remarks>
 internal sealed class SubscriptionPut(string name, SubscriptionInput input) : SubscriptionWrite(name)
 {
+    protected override byte MinFormat =>
+        input.Definition.On.Contains(ChangeOperation.Expire) ? EntryFormats.RecordedExpiries : (byte)0;
+
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         SubscriptionChecks.Authorize(caller, input.Definition);
 

@@ -21,6 +21,9 @@ internal abstract class SubscriptionWrite(string name) : Write
     /// <summary>The webhook secret that was generated for the response; null for none.</summary>
     protected byte[]? GeneratedKey { get; set; }
 
+    /// <summary>The state version that the write needs; 0 for any.</summary>
+    protected virtual byte MinFormat => 0;
+
     private byte[] Key => Encoding.UTF8.GetBytes(name);
 
     /// <inheritdoc/>
@@ -66,7 +69,8 @@ internal abstract class SubscriptionWrite(string name) : Write
             Definition: existing?.Row.Revision ?? 0
         );
         return Plan.Propose(
-            EntryCodec.EncodeTransaction(
+            EntryCodec.EncodeTransactionWithFormat(
+                MinFormat,
                 Transaction.Of([unchanged, .. operations, new Operation.Get(SystemTables.Subscriptions, Key)])
             )
         );

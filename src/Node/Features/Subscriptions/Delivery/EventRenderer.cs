@@ -140,7 +140,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         return Compose(
             head,
             metadata.Key.Length + (before?.Value.Length ?? 0) + (after?.Value.Length ?? 0),
-            output => _json.WriteChange(output, op, table, metadata.Key, (before, after), metadata.Site)
+            output =>
+                _json.WriteChange(output, op, table, metadata.Key, (before, after), metadata.Site, metadata.HasExpired)
         );
     }
 

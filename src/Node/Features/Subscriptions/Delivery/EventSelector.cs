@@ -101,7 +101,10 @@ internal sealed class EventSelector(string name, SubscriptionDefinition definiti
         var op = SubscriptionDefinition.NameOf(change.Kind);
         return lane is null
             ? null
-            : new EventMetadata(change.Time, op, _lastTable, change.Key.ToArray(), site, lane.Value);
+            : new EventMetadata(change.Time, op, _lastTable, change.Key.ToArray(), site, lane.Value)
+            {
+                HasExpired = change.ExactKind == ChangeOperation.Expire,
+            };
     }
 
     /// <summary>

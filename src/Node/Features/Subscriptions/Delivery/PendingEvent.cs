@@ -13,6 +13,9 @@ internal sealed record EventMetadata(long Time, string Op, string Table, byte[] 
 {
     /// <summary>The operation of an initial row, which is delivered with its current state.</summary>
     public const string Snapshot = "snapshot";
+
+    /// <summary>For a delete: whether the row's TTL or lease ran out.</summary>
+    public bool HasExpired { get; init; }
 }
 
 /// <summary>

@@ -40,6 +40,7 @@ internal sealed record SubscriptionDefinition
         ChangeOperation.Insert,
         ChangeOperation.Update,
         ChangeOperation.Delete,
+        ChangeOperation.Expire,
     ];
 
     public static readonly TimeSpan DefaultHold = TimeSpan.FromHours(96);
@@ -49,7 +50,8 @@ internal sealed record SubscriptionDefinition
 
     public string Prefix { get; init; } = "";
 
-    public ImmutableArray<ChangeOperation> On { get; init; } = Operations;
+    /// <summary>The kinds of changes. Deletes include expiries.</summary>
+    public ImmutableArray<ChangeOperation> On { get; init; } = Operations.Remove(ChangeOperation.Expire);
 
     /// <summary>Filters on the row after the change, or before a delete.</summary>
     public ImmutableArray<string> Where { get; init; } = [];
@@ -122,8 +124,12 @@ internal sealed record SubscriptionDefinition
         {
             ChangeOperation.Insert => "insert",
             ChangeOperation.Update => "update",
+            ChangeOperation.Expire => "expire",
             _ => "delete",
         };
+
+    public static ImmutableArray<ChangeOperation> OperationsOf(IEnumerable<string> names) =>
+        Operations.RemoveAll(operation => !names.Contains(NameOf(operation)));
 
     public static SubscriptionDefinition Read(ReadOnlyMemory<byte> row)
     {
@@ -132,7 +138,7 @@ internal sealed record SubscriptionDefinition
         {
             Table = stored.Table,
             Prefix = stored.Prefix ?? "",
-            On = Operations.RemoveAll(operation => !stored.On.Contains(NameOf(operation))),
+            On = OperationsOf(stored.On),
             Where = [.. stored.Where ?? []],
             Changed = [.. stored.Changed ?? []],
             HasTotalOrder = stored.Order == "total",

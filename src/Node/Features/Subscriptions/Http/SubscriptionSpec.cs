@@ -51,8 +51,8 @@ internal static class SubscriptionSpec
         Optional("prefix", Text, "The key prefix to subscribe to."),
         Optional(
             "on",
-            ArrayOf(Words("insert", "update", "delete")),
-            "The kinds of changes to deliver. By default, all."
+            ArrayOf(Words("insert", "update", "delete", "expire")),
+            "The kinds of changes to deliver. By default, all. With delete it also gets expiries."
         ),
         Optional(
             "where",
@@ -167,6 +167,7 @@ internal static class SubscriptionSpec
             Optional("lease", Long, "The lease that the row is attached to."),
             // Repeats the lease's id as a string, for clients that would round a large number.
             CommonSpec.AsText("lease"),
+            Optional("expired", Bool, "Present on a delete if the row's ttl or lease ran out."),
             Optional("site", Text, "For a shared table: the site that wrote the change.")
         )
     );
