@@ -37,6 +37,11 @@ public interface IRowReader : IDisposable
     /// <returns>The row, or null when there was none.</returns>
     Row? Get(string table, ReadOnlySpan<byte> key, long revision);
 
+    /// <summary>For a row that is absent at a revision: the revision of the delete that removed it.</summary>
+    /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision, and at least 1.</param>
+    /// <returns>0 if there was no such delete from <see cref="OldestRevision"/> on.</returns>
+    long RemovedAt(string table, ReadOnlySpan<byte> key, long revision) => 0;
+
     /// <summary>Reads the rows of a range as they stood at a revision, in the order of their keys' bytes.</summary>
     /// <param name="revision">From <see cref="OldestRevision"/> to the view's revision.</param>
     /// <returns>The rows, read lazily; valid until the reader is disposed.</returns>

@@ -18,6 +18,7 @@ internal static partial class Routes
     private const string MemberRoot = "/v1/members/";
     public const string TableRoot = "/v1/tables/";
     private const string RowsPart = "/rows";
+    private const string HistoryPart = "/history/";
     private const string IndexesPart = "/indexes/";
     private const string ColumnsPart = "/columns/";
 
@@ -120,6 +121,12 @@ internal static partial class Routes
         {
             call.SetPathParts(table, keyStart: tableEnd + RowsPart.Length + 1);
             return rest[RowsPart.Length] == '/' ? _tableRow : null;
+        }
+
+        if (rest.StartsWith(HistoryPart, StringComparison.Ordinal))
+        {
+            call.SetPathParts(table, keyStart: tableEnd + HistoryPart.Length);
+            return _rowHistory;
         }
 
         if (rest.StartsWith(IndexesPart, StringComparison.Ordinal))

@@ -114,6 +114,17 @@ internal static partial class Routes
         CheckScope = EarlyRejection.CheckRow,
     };
 
+    private static readonly Route _rowHistory = new(
+        "/v1/tables/{table}/history/{key}",
+        Get(ReadHistory.RespondAsync, HistorySpec.Get)
+    )
+    {
+        IsRowRequest = true,
+        Operation = "history",
+        RightToRead = Permissions.Read,
+        CheckScope = EarlyRejection.CheckRow,
+    };
+
     private static readonly Route _indexes = new(
         "/v1/tables/{table}/indexes",
         Get(IndexEndpoint.ListAsync, IndexSpec.List)
@@ -316,6 +327,7 @@ internal static partial class Routes
             _table,
             _tableRows,
             _tableRow,
+            _rowHistory,
             _indexes,
             _index,
             _indexVerify,

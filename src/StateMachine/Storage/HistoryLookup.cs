@@ -14,7 +14,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// nearest newer version in History, or else at the current one, of 14. Former has the version of 9 under 14, and the
 /// version of 5 under 9, so two steps lead there. If Former lacks a step, the search looks in History.
 /// </para>
-/// Each Find method returns whether it has found a version, which is then in <see cref="Value"/>.
+/// A Find method that returns true has found a version, which is then in <see cref="Value"/>.
 /// </remarks>
 /// <param name="end">
 /// A history key after all rows that will be requested, which bounds the searches; null for none.
@@ -60,6 +60,15 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         return HistoryCursor.AtOrAfter(seekKey)
             && IsCursorOnRow(seekKey)
             && !RowRecord.Read(HistoryCursor.Value).IsTombstone;
+    }
+
+    /// <summary>The revision of the tombstone of a row that is absent at a revision; 0 if it has none.</summary>
+    public long FindTombstone(ReadOnlySpan<byte> rowKey, long revision)
+    {
+        // Revision 0 sorts after all versions of the row.
+        var afterVersions = HistoryKeyOf(rowKey, revision: 0).ToArray();
+        using var versions = view.OpenCursor(Family.History, HistoryKeyOf(rowKey, revision), afterVersions);
+        return versions.First() && RowRecord.Read(versions.Value).IsTombstone ? HistoryKey.RevisionOf(versions.Key) : 0;
     }
 
     /// <summary>Whether a version has replaced another one, in a row that existed at a revision.</summary>

@@ -101,6 +101,24 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         return _history.FindAt(rowKey, current, revision) ? RowRecord.Read(_history.Value).ToRow(key) : null;
     }
 
+    public long RemovedAt(string table, ReadOnlySpan<byte> key, long revision)
+    {
+        Check(revision);
+        var rowKey = RowKeyOf(table, key, stackalloc byte[RowKey.UsualLength]);
+
+        // A row that a large delete has hidden gets its tombstone only when it moves to the history.
+        using var stored = view.Database.Get(Family.Rows, rowKey, view.ReadOptions);
+        var removedAt = stored.Found ? view.Cleared.RevisionOf(rowKey, stored.Bytes, revision) : 0;
+        if (removedAt == 0)
+        {
+            _history ??= new HistoryLookup(view);
+            removedAt = _history.FindTombstone(rowKey, revision);
+        }
+
+        // The sweep may or may not have reached an older one, and all nodes must give the same answer.
+        return removedAt >= view.Floor ? removedAt : 0;
+    }
+
     public IEnumerable<Row> Range(string table, KeyRange range, long revision, bool descending = false)
     {
         Check(revision);

@@ -48,6 +48,7 @@ internal static class ResultResponses
             Result.ColumnChanged changed => WriteColumn.WriteResponseAsync(call, changed),
             Result.TableFound found => ReadTable.WriteResponseAsync(call, found),
             Result.TablesListed listed => ReadTables.WriteResponseAsync(call, listed),
+            HistoryListed listed => ReadHistory.WriteResponseAsync(call, listed),
             TableEnsured ensured => EnsureTable.WriteResponseAsync(call, ensured),
             IndexFound found => IndexEndpoint.WriteResponseAsync(call, found),
             IndexesListed listed => IndexEndpoint.WriteResponseAsync(call, listed),

@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal static class RowSpec
 {
-    private static readonly Parameter _key = InPath(
+    public static readonly Parameter Key = InPath(
             "key",
             Text.AtLeast(1),
             $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8; in kv, any bytes that fit into the "
@@ -97,7 +97,7 @@ internal static class RowSpec
     public static EndpointSpec Get() =>
         new("getRow", "Reads one value.")
         {
-            Parameters = [_key, CommonSpec.Revision, .. RequestHeaders.OfReads, .. RequestHeaders.Conditions],
+            Parameters = [Key, CommonSpec.Revision, .. RequestHeaders.OfReads, .. RequestHeaders.Conditions],
             Responses =
             [
                 new(
@@ -120,7 +120,7 @@ internal static class RowSpec
     public static EndpointSpec Put() =>
         new("putRow", "Writes one value.")
         {
-            Parameters = [_key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _ttl, _onLease, _import],
+            Parameters = [Key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _ttl, _onLease, _import],
             Body = Body.Of(Any, "*/*") with
             {
                 IsOptional = true,
@@ -142,7 +142,7 @@ internal static class RowSpec
         {
             Parameters =
             [
-                _key,
+                Key,
                 .. RequestHeaders.Conditions,
                 .. RequestHeaders.OfWrites,
                 _newTtl with
@@ -168,7 +168,7 @@ internal static class RowSpec
     public static EndpointSpec Delete() =>
         new("deleteRow", "Removes one row.")
         {
-            Parameters = [_key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites],
+            Parameters = [Key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites],
             Responses =
             [
                 new(200, "The row was removed.", Body.Json(CommonSpec.DeletedRow), Replayed),
@@ -186,7 +186,7 @@ internal static class RowSpec
             Parameters =
             [
                 CommonSpec.TableName,
-                _key,
+                Key,
                 CommonSpec.Revision,
                 .. RequestHeaders.OfReads,
                 .. RequestHeaders.Conditions,
@@ -260,7 +260,7 @@ internal static class RowSpec
             Parameters =
             [
                 CommonSpec.TableName,
-                _key,
+                Key,
                 .. RequestHeaders.Conditions,
                 .. RequestHeaders.OfWrites,
                 _tableTtl,
@@ -312,7 +312,7 @@ internal static class RowSpec
             Parameters =
             [
                 CommonSpec.TableName,
-                _key,
+                Key,
                 .. RequestHeaders.Conditions,
                 .. RequestHeaders.OfWrites,
                 RequestHeaders.Site,
@@ -347,7 +347,7 @@ internal static class RowSpec
             Parameters =
             [
                 CommonSpec.TableName,
-                _key,
+                Key,
                 .. RequestHeaders.Conditions,
                 .. RequestHeaders.OfWrites,
                 RequestHeaders.W,

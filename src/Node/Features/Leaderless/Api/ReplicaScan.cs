@@ -139,7 +139,7 @@ internal sealed class ReplicaScan(
         // The next page begins after the folder that was listed last.
         if (_page.Rest is { } unread && query.Level?.After(_lastKey, unread, query.Descending) is { } after)
         {
-            _page = _page with { Rest = after.HasKeys() ? after : null };
+            _page = _page with { Rest = after.Contains(after.Start.Span) ? after : null };
         }
 
         return _page.Rest is not null;
