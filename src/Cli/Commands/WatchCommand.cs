@@ -25,7 +25,9 @@ internal static class WatchCommand
         };
         var op = new Option<string?>("--op")
         {
-            Description = "Only these changes: insert, update, delete, comma separated.",
+            Description =
+                "Only these changes: insert, update, delete, expire, comma separated. An expiry counts as a delete, "
+                + "and is printed as one unless the list has expire.",
             HelpName = "list",
         };
         var limit = new Option<long?>("--limit")
@@ -67,7 +69,7 @@ internal static class WatchCommand
 
             if (result.Given(op) is { } text && Kinds(text) is null)
             {
-                result.AddError($"--op must be a list of insert, update, delete, not '{text}'.");
+                result.AddError($"--op must be a list of insert, update, delete, expire, not '{text}'.");
             }
         });
         command.SetAction(
@@ -75,7 +77,9 @@ internal static class WatchCommand
                 terminal,
                 globals,
                 async (context, client) =>
-                    await FollowAsync(
+                {
+                    var kinds = context.Parsed.GetValue(op) is { } text ? Kinds(text)! : [];
+                    return await FollowAsync(
                         context,
                         client.Follow(
                             new FeedQuery
@@ -83,7 +87,7 @@ internal static class WatchCommand
                                 From = await start.FirstRevisionAsync(context, client),
                                 Table = context.Parsed.GetValue(table),
                                 Prefix = context.Parsed.GetValue(prefix),
-                                Kinds = context.Parsed.GetValue(op) is { } text ? [.. Kinds(text)!] : [],
+                                Kinds = [.. kinds],
                                 Patience = context.Timeout,
                                 OnAbsentTable = name =>
                                     terminal.Error.WriteLine(
@@ -91,20 +95,22 @@ internal static class WatchCommand
                                     ),
                             }
                         ),
-                        context.Parsed.GetValue(limit) ?? long.MaxValue
-                    )
+                        context.Parsed.GetValue(limit) ?? long.MaxValue,
+                        namesExpiries: kinds.Contains(ChangeKind.Expire)
+                    );
+                }
             )
         );
         return command;
     }
 
-    private static async Task<int> FollowAsync(CommandContext context, ChangeFeed feed, long limit)
+    private static async Task<int> FollowAsync(CommandContext context, ChangeFeed feed, long limit, bool namesExpiries)
     {
         try
         {
             await foreach (var change in feed.WithCancellation(context.Cancellation))
             {
-                await ShowAsync(context, change);
+                await ShowAsync(context, change, namesExpiries);
                 // The reader is gone when it has closed the pipe, as "head" does.
                 if (--limit == 0 || context.Terminal.IsReaderGone())
                 {
@@ -126,7 +132,7 @@ internal static class WatchCommand
         return ExitCodes.Ok;
     }
 
-    private static async Task ShowAsync(CommandContext context, ChangeEvent change)
+    private static async Task ShowAsync(CommandContext context, ChangeEvent change, bool namesExpiries)
     {
         var lines = new StringBuilder();
         if (context.Json)
@@ -139,10 +145,11 @@ internal static class WatchCommand
             {
                 // A delete has no row after it, so its line shows the deleted value.
                 var value = (row.After ?? row.Before)?.Value ?? default;
+                var operation = NameOf(namesExpiries && row.Expired ? ChangeKind.Expire : row.Kind);
                 lines.AppendLine(
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{change.Revision}\t{NameOf(row.Kind)}\t{row.Table}\t{RowText.Escaped(row.Key)}\t"
+                        $"{change.Revision}\t{operation}\t{row.Table}\t{RowText.Escaped(row.Key)}\t"
                             + $"{RowText.Field(value)}"
                     )
                 );
@@ -181,6 +188,9 @@ internal static class WatchCommand
                 case "delete":
                     kinds.Add(ChangeKind.Delete);
                     break;
+                case "expire":
+                    kinds.Add(ChangeKind.Expire);
+                    break;
                 default:
                     return null;
             }
@@ -195,6 +205,7 @@ internal static class WatchCommand
             ChangeKind.Insert => "insert",
             ChangeKind.Update => "update",
             ChangeKind.Delete => "delete",
+            ChangeKind.Expire => "expire",
             _ => "snapshot",
         };
 }

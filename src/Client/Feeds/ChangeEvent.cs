@@ -14,11 +14,17 @@ public enum ChangeKind
     /// <summary>The row was overwritten.</summary>
     Update,
 
-    /// <summary>The row was deleted.</summary>
+    /// <summary>The row was deleted, or it has expired.</summary>
     Delete,
 
     /// <summary>Not a change: the row is part of the snapshot that the feed starts with.</summary>
     Snapshot,
+
+    /// <summary>
+    /// Selects only the deletes of rows that have expired, in a feed's query or a subscription. Those changes have the
+    /// kind <see cref="Delete"/>, and <see cref="Change.Expired"/> is true.
+    /// </summary>
+    Expire,
 }
 
 /// <summary>
@@ -67,6 +73,9 @@ public sealed record Change(ChangeKind Kind, string Table, string Key, RowValue?
 {
     /// <summary>The lease that the row is attached to, or was when it was deleted; null for none.</summary>
     public long? Lease { get; init; }
+
+    /// <summary>Whether the row was deleted because its TTL or its lease ran out.</summary>
+    public bool Expired { get; init; }
 
     /// <summary>The site that wrote the change. It is null in a snapshot, and if the table is not shared.</summary>
     public string? Site { get; init; }

@@ -101,6 +101,7 @@ internal abstract record FeedLine
         )
         {
             Lease = change.TryGetProperty("lease", out var lease) ? lease.GetInt64() : null,
+            Expired = change.TryGetProperty("expired", out var expired) && expired.GetBoolean(),
             Site = change.TryGetProperty("site", out var site) ? site.GetString() : null,
             RowRevision = change.TryGetProperty("revision", out var revision) ? revision.GetInt64() : null,
         };

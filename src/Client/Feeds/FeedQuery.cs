@@ -90,6 +90,7 @@ public sealed record FeedQuery
             ChangeKind.Insert => "insert",
             ChangeKind.Update => "update",
             ChangeKind.Delete => "delete",
+            ChangeKind.Expire => "expire",
             _ => throw new ArgumentException($"A feed can't be limited to {kind} alone."),
         };
 }

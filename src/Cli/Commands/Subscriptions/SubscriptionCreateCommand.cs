@@ -40,7 +40,13 @@ internal static class SubscriptionCreateCommand
             "Only rows of this table (default: kv and all tables with a leader)."
         ),
         ("--prefix", "prefix", "prefix", Shape.Text, "Only keys with this prefix."),
-        ("--on", "list", "on", Shape.Words, "Only these changes: insert, update, delete, comma separated."),
+        (
+            "--on",
+            "list",
+            "on",
+            Shape.Words,
+            "Only these changes: insert, update, delete (which includes expiries), expire, comma separated."
+        ),
         (
             "--where",
             "filter",

@@ -268,7 +268,7 @@ function makeEvent(event) {
         h(
           'li',
           {},
-          h('span', { class: `op ${change.op}` }, change.op),
+          h('span', { class: `op ${change.op}` }, change.expired ? 'expire' : change.op),
           ' ',
           h('span', { class: 'muted' }, `${change.table} / `),
           change.table.startsWith('$')

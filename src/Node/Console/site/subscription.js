@@ -27,7 +27,11 @@ export function mount(root, { parts: [stated] }) {
     'Dead letters',
     [
       { name: 'Row', class: 'wraps', cell: ({ id, event }) => (event?.table ? linkTo(event.table, event) : id) },
-      { name: 'Change', cell: ({ event }) => (event?.op ? `${event.op}, revision ${number(event.revision)}` : '–') },
+      {
+        name: 'Change',
+        cell: ({ event }) =>
+          event?.op ? `${event.expired ? 'expire' : event.op}, revision ${number(event.revision)}` : '–',
+      },
       { name: 'Why', class: 'wraps', cell: each => visible(each.why ?? '–') },
       { name: 'Given up', cell: each => moment(each.at) },
       { name: 'Attempts', class: 'number', cell: each => number(each.attempts) },
