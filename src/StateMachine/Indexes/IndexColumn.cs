@@ -63,7 +63,7 @@ public sealed record IndexColumn(string Name, string Type, bool ShowsNull, byte[
 
     /// <summary>The column's <see cref="IndexValue"/> in a stored row.</summary>
     /// <param name="json">What the row has under the column's name; empty for nothing.</param>
-    internal byte[] ValueOf(ReadOnlySpan<byte> json) =>
+    public byte[] ValueOf(ReadOnlySpan<byte> json) =>
         !json.IsEmpty && IsValueOfColumn(json) ? IndexValue.OfValid(json) : Otherwise;
 
     private bool IsValueOfColumn(ReadOnlySpan<byte> json) =>

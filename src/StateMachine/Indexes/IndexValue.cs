@@ -42,6 +42,8 @@ public static class IndexValue
         Zero,
         Positive,
         Text,
+        Array,
+        Object,
     }
 
     /// <summary>Bytes that sort after null, and before every other value.</summary>
@@ -57,24 +59,44 @@ public static class IndexValue
         var value = Of(parsed?.RootElement ?? default);
 
         // Only a cut value is longer than its head (the tag, and a number's magnitude), the text and the end mark.
-        var head = value[0] == (byte)Tag.Text ? 1 : 1 + sizeof(long);
-        ordered = value.Length > head + MaxOrderedLength + 1 ? value.Length - HashLength : value.Length;
+        ordered = value.Length > HeadLengthOf(value) + MaxOrderedLength + 1 ? value.Length - HashLength : value.Length;
         return value;
     }
+
+    /// <summary>
+    /// Encodes a value for a sorted list, whose order this defines: null and no value, false, true, numbers, strings,
+    /// arrays, objects. All arrays are equal, and so are all objects. It differs from an entry's encoding only in that
+    /// it is never cut.
+    /// </summary>
+    /// <param name="json">One valid value without space around it; empty for none.</param>
+    public static byte[] ForSort(ReadOnlySpan<byte> json) =>
+        json switch
+        {
+            [(byte)'[', ..] => [(byte)Tag.Array],
+            [(byte)'{', ..] => [(byte)Tag.Object],
+            _ => OfValid(json, maxLength: int.MaxValue),
+        };
+
+    /// <summary>The part of a result of <see cref="ForSort"/> that the value's encoding in an entry has too.</summary>
+    public static ReadOnlySpan<byte> OrderedPart(ReadOnlySpan<byte> value) =>
+        value[..Math.Min(value.Length, HeadLengthOf(value) + MaxOrderedLength)];
 
     internal static byte[] Of(JsonElement value) =>
         OfValid(value.ValueKind == JsonValueKind.Undefined ? default : JsonMarshal.GetRawUtf8Value(value));
 
     /// <param name="json">One valid value without space around it; empty for none.</param>
-    internal static byte[] OfValid(ReadOnlySpan<byte> json) =>
+    /// <param name="maxLength">The length beyond which a string or a number is cut.</param>
+    internal static byte[] OfValid(ReadOnlySpan<byte> json, int maxLength = MaxOrderedLength) =>
         json switch
         {
             [(byte)'f', ..] => [(byte)Tag.False],
             [(byte)'t', ..] => [(byte)Tag.True],
-            [(byte)'-' or (>= (byte)'0' and <= (byte)'9'), ..] => OfNumber(json),
-            [(byte)'"', ..] => Join([(byte)Tag.Text], Utf8Of(json)),
+            [(byte)'-' or (>= (byte)'0' and <= (byte)'9'), ..] => OfNumber(json, maxLength),
+            [(byte)'"', ..] => Join([(byte)Tag.Text], Utf8Of(json), maxLength),
             _ => [(byte)Tag.Null],
         };
+
+    private static int HeadLengthOf(ReadOnlySpan<byte> value) => value[0] == (byte)Tag.Text ? 1 : 1 + sizeof(long);
 
     private static ReadOnlySpan<byte> Utf8Of(ReadOnlySpan<byte> text)
     {
@@ -88,7 +110,7 @@ public static class IndexValue
         return Encoding.UTF8.GetBytes(reader.GetString()!);
     }
 
-    private static byte[] OfNumber(ReadOnlySpan<byte> json)
+    private static byte[] OfNumber(ReadOnlySpan<byte> json, int maxLength)
     {
         Expect.That(DecimalText.TryParse(json, out var number), "a JSON number must be a valid decimal");
         if (number.Sign() == 0)
@@ -100,7 +122,7 @@ public static class IndexValue
         head[0] = (byte)(number.Sign() < 0 ? Tag.Negative : Tag.Positive);
         // With its sign bit flipped, a signed number sorts as its bytes do.
         BinaryPrimitives.WriteInt64BigEndian(head[1..], number.Magnitude ^ long.MinValue);
-        var value = Join(head, number.SignificantDigits);
+        var value = Join(head, number.SignificantDigits, maxLength);
 
         // Among negative numbers the larger absolute value comes first, so invert all bytes after the tag.
         for (var at = 1; number.Sign() < 0 && at < value.Length; at++)
@@ -115,13 +137,13 @@ public static class IndexValue
     /// Appends a text and its end mark to a head. Each byte of the text is raised by one, so that 0 can mark the end
     /// even if the text contains U+0000. That can't overflow, because UTF-8 has no byte 0xFF.
     /// </summary>
-    private static byte[] Join(ReadOnlySpan<byte> head, ReadOnlySpan<byte> text)
+    private static byte[] Join(ReadOnlySpan<byte> head, ReadOnlySpan<byte> text, int maxLength)
     {
         byte[] value =
-            text.Length <= MaxOrderedLength
+            text.Length <= maxLength
                 ? [.. head, .. text, EndOfText]
-                : [.. head, .. text[..MaxOrderedLength], EndOfCutText, .. SHA256.HashData(text).AsSpan(0, HashLength)];
-        foreach (ref var letter in value.AsSpan(head.Length, Math.Min(text.Length, MaxOrderedLength)))
+                : [.. head, .. text[..maxLength], EndOfCutText, .. SHA256.HashData(text).AsSpan(0, HashLength)];
+        foreach (ref var letter in value.AsSpan(head.Length, Math.Min(text.Length, maxLength)))
         {
             letter++;
         }
