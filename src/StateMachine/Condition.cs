@@ -64,6 +64,15 @@ public enum Comparison : byte
     Greater = 5,
 
     GreaterOrEqual = 6,
+
+    /// <summary>The value equals an element of the operand.</summary>
+    In = 7,
+
+    /// <summary>The value is a string that starts with the operand.</summary>
+    Prefix = 8,
+
+    /// <summary>The value is an array, and one of its elements equals the operand.</summary>
+    Contains = 9,
 }
 
 /// <summary>Something that must be true of one row when a transaction is applied.</summary>

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.StateMachine.Json;
@@ -21,15 +22,21 @@ public static class JsonValues
     /// <summary>Whether a comparison holds between two JSON values; undefined counts as null.</summary>
     /// <param name="left">The actual value. Its strings must be valid Unicode.</param>
     /// <param name="right">The operand. Its strings must be valid Unicode.</param>
-    public static bool Holds(JsonElement left, Comparison comparison, JsonElement right)
-    {
-        if (comparison is Comparison.Equal or Comparison.NotEqual)
+    public static bool Holds(JsonElement left, Comparison comparison, JsonElement right) =>
+        comparison switch
         {
-            return AreEqual(left, right) == (comparison == Comparison.Equal);
-        }
+            Comparison.Equal => AreEqual(left, right),
+            Comparison.NotEqual => !AreEqual(left, right),
+            Comparison.In => JsonSet.Of(TextOf(left)).ContainsElementOf(TextOf(right)),
+            Comparison.Contains => JsonSet.Of(TextOf(right)).ContainsElementOf(TextOf(left)),
+            Comparison.Prefix => left.ValueKind == JsonValueKind.String
+                && right.ValueKind == JsonValueKind.String
+                && Utf8(left).AsSpan().StartsWith(Utf8(right)),
+            _ => Order(left, right) is { } order && Comparisons.Holds(order, comparison),
+        };
 
-        return Order(left, right) is { } order && Comparisons.Holds(order, comparison);
-    }
+    private static ReadOnlySpan<byte> TextOf(JsonElement json) =>
+        json.ValueKind == JsonValueKind.Undefined ? "null"u8 : JsonMarshal.GetRawUtf8Value(json);
 
     /// <summary>
     /// Compares like <c>CompareTo</c>; null if the values have no order, as arrays or values of different types.
@@ -98,10 +105,7 @@ public static class JsonValues
 
     private static DecimalText Number(JsonElement json)
     {
-        Expect.That(
-            DecimalText.TryParse(System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(json), out var number),
-            "a JSON number must be a valid decimal"
-        );
+        Expect.That(DecimalText.TryParse(TextOf(json), out var number), "a JSON number must be a valid decimal");
         return number;
     }
 

@@ -106,10 +106,14 @@ internal static class ChoiceCodec
         return branch.MoveToImmutable();
     }
 
+    private static bool Applies(Comparison comparison, ConditionSubject subject) =>
+        comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual
+        || (comparison.IsColumnOnly() && subject is ConditionSubject.Column or ConditionSubject.ColumnOr);
+
     private static void Write(ByteWriter writer, Condition condition)
     {
         Expect.That(
-            condition.Comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual,
+            Applies(condition.Comparison, condition.Subject),
             "a condition's comparison must be a known operator"
         );
         var flags = (condition.End is null ? 0 : RangeFlag) | (condition.Hides == ValueKinds.None ? 0 : HidesFlag);
@@ -188,12 +192,12 @@ internal static class ChoiceCodec
     {
         var kind = reader.U8("subject");
         var comparison = (Comparison)reader.U8("comparison");
-        reader.Require(comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual, "comparison is unknown");
+        var subject = (ConditionSubject)(kind & ~(RangeFlag | HidesFlag));
+        reader.Require(Applies(comparison, subject), "comparison is unknown");
         var table = reader.ReadTable();
         var key = reader.ReadKey();
         var end = (kind & RangeFlag) == 0 ? (ReadOnlyMemory<byte>?)null : reader.ReadKey(minLength: 0);
         var hides = (kind & HidesFlag) == 0 ? ValueKinds.None : (ValueKinds)reader.U8("hidden values");
-        var subject = (ConditionSubject)(kind & ~(RangeFlag | HidesFlag));
         var condition = ReadOperand(ref reader, subject, comparison, table, key);
         return (byte)subject == kind ? condition : condition with { End = end, Hides = hides };
     }

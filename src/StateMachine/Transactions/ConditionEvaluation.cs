@@ -33,13 +33,17 @@ internal static class ConditionEvaluation
         return true;
     }
 
-    /// <summary>How many leading conditions compare columns of the same row, which is then parsed only once.</summary>
+    /// <summary>
+    /// How many leading conditions compare columns of the same row, which is then parsed only once. One that may walk
+    /// the whole column is not among them, so that the limit on parsed bytes counts it.
+    /// </summary>
     public static int CountColumnsOfOneRow(ReadOnlySpan<Condition> conditions)
     {
         var count = 0;
         while (
             count < conditions.Length
             && conditions[count] is { End: null, Subject: ConditionSubject.Column or ConditionSubject.ColumnOr } next
+            && !next.Comparison.IsColumnOnly()
             && next.Table == conditions[0].Table
             && next.Key.Span.SequenceEqual(conditions[0].Key.Span)
         )

@@ -10,14 +10,14 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 /// <remarks>
 /// An index has one entry for each row. The entry's key starts with the row's encoded column values, and its value is
-/// the row's key. With an index on (city, age), the filters <c>city:eq:Oslo</c> and <c>age:gt:30</c> select the entries
-/// with the prefix Oslo whose next value is above 30.
+/// the row's key. <see cref="IndexSelection"/> finds the entries that the filters select.
 /// <para>
-/// A position is the key from which a scan continues, as on the next page. There are three ways to scan:
+/// A position is the key from which a scan continues, as on the next page. There are four ways to scan:
 /// </para>
 /// <list type="bullet">
 /// <item>If every column has an <c>eq</c> filter, the entries are stored in the order of their rows' keys. A position
 /// is a row's key, as without an index. In a unique index, that is usually a lookup of one entry.</item>
+/// <item>If some have <c>in</c> instead, and the query names no index, several such runs are merged.</item>
 /// <item>Otherwise, if the query names no index, a few entries are sorted into that same order in memory.</item>
 /// <item>Otherwise the rows come in the order of the index, and a position is an entry's key.</item>
 /// </list>
@@ -30,80 +30,52 @@ internal sealed class IndexScan
 
     private const int MaxBatch = 32;
 
+    // The most entries that a merge reads ahead for one prefix. All prefixes together hold at most MaxSortedEntries.
+    private const int MaxReadAhead = 256;
+
+    private readonly IndexSelection _selection;
     private readonly TableIndex _index;
     private readonly RangeQuery _query;
 
-    // The encoded values of the leading columns that have an eq filter.
-    private readonly byte[] _prefix = [];
+    // Whether the entries come in the order of their rows' keys: as stored, merged, or from _sorted.
+    private bool _isInKeyOrder;
 
-    // Whether the entries come in the order of their rows' keys, either as stored or from _sorted.
-    private bool _isInKeyOrder = true;
-
-    // All entries of the range, if they had to be sorted into that order.
+    // All selected entries, if they had to be sorted into that order.
     private List<Row>? _sorted;
 
-    // Whether the prefix is the complete key of the only possible entry: the index is unique, and no value is null.
+    // Whether the only prefix is the complete key of the only possible entry.
     private readonly bool _isOneEntry;
 
     // Whether the revision was already old when the read began. Reads of current rows must then not skip the stale
     // entries that this one finds.
     private bool _isPast;
 
-    private IndexScan(TableIndex index, RangeQuery query, RowFilter? filter)
+    private IndexScan(IndexSelection selection, RangeQuery query)
     {
-        (_index, _query, _isOneEntry) = (index, query, index.IsUnique);
-        Entries = KeyRange.All;
-        // Counts the filters that the range of entries enforces by itself.
-        var enforced = 0;
-        foreach (var column in index.Columns)
-        {
-            var equalAt = FindEqualFilter(query, column);
-            if (equalAt < 0)
-            {
-                // The first column without an eq filter ends the prefix. Its bounds, such as gt, narrow the range.
-                _isInKeyOrder = _isOneEntry = false;
-                for (var at = 0; at < query.Filters.Length; at++)
-                {
-                    if (
-                        query.Filters[at].Column == column.Name
-                        && OperandOf(filter!.Filters[at]) is { IsRangeBound: true } bound
-                    )
-                    {
-                        Entries = Entries.Within(RangeOf(bound));
-                        enforced += bound.SortedLength == bound.Value.Length ? 1 : 0;
-                    }
-                }
-
-                break;
-            }
-
-            var equal = OperandOf(filter!.Filters[equalAt]);
-            _prefix = [.. _prefix, .. equal.Value];
-            _isOneEntry &= !IndexValue.IsNull(equal.Value);
-            Entries = KeyRange.Prefix(_prefix);
-            enforced++;
-        }
+        (_selection, _index, _query) = (selection, selection.Index, query);
+        _isInKeyOrder = selection.IsComplete && (selection.Prefixes.Count == 1 || query.Index is null);
+        _isOneEntry = selection.Prefixes is [var only] && selection.IsOneEntry(only);
 
         // StaleAt is not 0 while the index still has entries of rows that a large range delete has removed.
         IsExact =
-            enforced == query.Filters.Length
-            && index.StaleAt == 0
+            selection.EnforcedFilters == query.Filters.Length
+            && _index.StaleAt == 0
             && query.Range is { Start.IsEmpty: true, End.IsEmpty: true };
     }
 
     /// <summary>The system table that stores the index's entries.</summary>
     public string Table => _index.Entries;
 
-    /// <summary>The range of entries that can match the filters.</summary>
-    public KeyRange Entries { get; }
+    /// <summary>The ranges of entries that can match the filters, in ascending order.</summary>
+    public IReadOnlyList<KeyRange> Ranges => _selection.Ranges;
 
     /// <summary>
-    /// Whether every entry in that range belongs to a matching row, so that a count need not read the rows.
+    /// Whether every entry in those ranges belongs to a matching row, so that a count need not read the rows.
     /// </summary>
     public bool IsExact { get; }
 
     /// <summary>The range of all positions of the scan.</summary>
-    public KeyRange Positions => _isInKeyOrder ? _query.Range : Entries;
+    public KeyRange Positions => _isInKeyOrder ? _query.Range : KeyRange.All;
 
     /// <summary>The table in which a position is a key: that of the rows, or that of the entries.</summary>
     public string TableOfPositions => _isInKeyOrder ? _query.Table : Table;
@@ -112,9 +84,9 @@ internal sealed class IndexScan
     public ReadOnlyMemory<byte> Position { get; private set; }
 
     /// <summary>
-    /// Chooses the index that a query names. Otherwise it looks for one whose columns all have an <c>eq</c> filter,
-    /// because that gives the same rows in the same order as reading the table. It prefers a unique one. Failing
-    /// that, it takes one whose leading columns select few rows.
+    /// Chooses the index that a query names. Otherwise it looks for one whose columns all have a filter <c>eq</c> or
+    /// <c>in</c>, because that gives the same rows in the same order as reading the table. It prefers a unique one.
+    /// Failing that, it takes one whose leading columns select few rows.
     /// </summary>
     /// <param name="filter">The query's filters, bound to the table; null for none.</param>
     /// <param name="scan">The scan; null if the table must be read without an index.</param>
@@ -127,16 +99,23 @@ internal sealed class IndexScan
     )
     {
         scan = null;
-        if (query.Index is null && !query.Filters.Any(static where => where.Comparison == Comparison.Equal))
+        if (
+            query.Index is null
+            && !query.Filters.Any(static where =>
+                where.Comparison is Comparison.Equal or Comparison.In or Comparison.Prefix
+            )
+        )
         {
             return null;
         }
 
         var indexes = TableIndex.Of(view, query.Table, revision);
-        TableIndex? index = null;
+        var filters = filter?.Filters ?? [];
+        IndexSelection? complete = null;
+        IndexSelection? partial = null;
         if (query.Index is { } name)
         {
-            if (IndexChecks.FindReady(indexes, query.Table, name, out index) is { } problem)
+            if (IndexChecks.FindReady(indexes, query.Table, name, out var index) is { } problem)
             {
                 // A retry can't help a read at a fixed revision, at which the index will never be ready.
                 return problem with
@@ -145,22 +124,40 @@ internal sealed class IndexScan
                     Revision = view.Position.Revision,
                 };
             }
+
+            scan = new IndexScan(new IndexSelection(index!, filters), query);
         }
         else
         {
-            foreach (var each in indexes)
+            foreach (var each in indexes.Where(static index => index.State == IndexState.Ready))
             {
-                var fits = each.State == IndexState.Ready && EqualColumns(query, each) == each.Columns.Length;
-                index = fits && (index is null || RankOf(each) > RankOf(index)) ? each : index;
+                // A row may have a stale entry under one prefix, and its current one under another. Those would have
+                // the same position in a merge, so a slice that ended between them would skip the row.
+                var selection = new IndexSelection(each, filters);
+                if (selection.IsComplete && (each.StaleAt == 0 || selection.Prefixes.Count == 1))
+                {
+                    complete =
+                        complete is null || RankOf(selection).CompareTo(RankOf(complete)) > 0 ? selection : complete;
+                }
+                else if (each.StaleAt == 0 && DepthOf(selection) > DepthOf(partial))
+                {
+                    partial = selection;
+                }
             }
+
+            scan = complete is null
+                ? TryFewEntriesInKeyOrder(view, revision, query, partial)
+                : new IndexScan(complete, query);
         }
 
-        scan = index is null
-            ? TryFewEntriesInKeyOrder(view, revision, query, filter, indexes)
-            : new IndexScan(index, query, filter) { _isPast = revision < view.Position.Revision };
+        scan?._isPast = revision < view.Position.Revision;
         return null;
 
-        static int RankOf(TableIndex one) => one.Columns.Length + (one.IsUnique ? TableIndex.MaxColumns : 0);
+        static (bool, int, int) RankOf(IndexSelection one) =>
+            (one.Index.IsUnique, one.PinnedColumns, -one.Prefixes.Count);
+
+        static int DepthOf(IndexSelection? one) =>
+            one is null ? 0 : (2 * one.PinnedColumns) + (one.HasTextPrefix ? 1 : 0);
     }
 
     /// <summary>
@@ -172,8 +169,12 @@ internal sealed class IndexScan
     {
         var keys = _isInKeyOrder ? positions : _query.Range;
 
-        // Tells the store of long runs of stale entries, so that later scans jump over them.
-        using var staleRun = _index.StaleAt > 0 ? new StaleRun(view, _index, revision, _isPast, descending) : null;
+        // Tells the store of long runs of stale entries, so that later scans jump over them. With several ranges, a
+        // run would also cover the entries between them.
+        using var staleRun =
+            _index.StaleAt > 0 && _selection.Prefixes.Count == 1
+                ? new StaleRun(view, _index, revision, _isPast, descending)
+                : null;
         var entries = EntriesAt(view, positions, revision, descending);
         if (IsExact && !_isOneEntry && view is IPrefetchingReader reader)
         {
@@ -219,21 +220,16 @@ internal sealed class IndexScan
         IRowReader view,
         long revision,
         RangeQuery query,
-        RowFilter? filter,
-        IEnumerable<TableIndex> indexes
+        IndexSelection? selection
     )
     {
-        var index = indexes
-            .Where(each => each is { State: IndexState.Ready, StaleAt: 0 } && EqualColumns(query, each) > 0)
-            .MaxBy(each => EqualColumns(query, each));
-
         // A range of keys may have fewer rows than the index has entries.
-        if (index is null || query.Range is not { Start.IsEmpty: true, End.IsEmpty: true })
+        if (selection is null || query.Range is not { Start.IsEmpty: true, End.IsEmpty: true })
         {
             return null;
         }
 
-        var scan = new IndexScan(index, query, filter);
+        var scan = new IndexScan(selection, query);
         if (query.CountOnly && scan.IsExact)
         {
             return scan;
@@ -244,7 +240,7 @@ internal sealed class IndexScan
         var maxEntries = Math.Min(MaxSortedEntries, Math.Sqrt(rows * (query.Limit ?? rows)));
         List<Row> entries = [];
         var bytes = 0;
-        foreach (var entry in view.List(scan.Table, scan.Entries, revision, descending: false))
+        foreach (var entry in scan.EntriesAt(view, KeyRange.All, revision, descending: false))
         {
             entries.Add(entry);
             bytes += entry.Key.Length + entry.Value.Length;
@@ -259,39 +255,6 @@ internal sealed class IndexScan
         return scan;
     }
 
-    /// <summary>How many of an index's leading columns have an <c>eq</c> filter.</summary>
-    private static int EqualColumns(RangeQuery query, TableIndex index)
-    {
-        var count = 0;
-        while (count < index.Columns.Length && FindEqualFilter(query, index.Columns[count]) >= 0)
-        {
-            count++;
-        }
-
-        return count;
-    }
-
-    private static int FindEqualFilter(RangeQuery query, IndexColumn column)
-    {
-        for (var at = 0; at < query.Filters.Length; at++)
-        {
-            if (query.Filters[at] is { Comparison: Comparison.Equal } where && where.Column == column.Name)
-            {
-                return at;
-            }
-        }
-
-        return -1;
-    }
-
-    private static Operand OperandOf(BoundFilter bound)
-    {
-        // Text is set if the operand must be read as a string: in a column that can't be null, eq:null means the text
-        // "null".
-        var json = bound.Text.IsEmpty ? bound.Operand : bound.Text;
-        return new Operand(bound.Comparison, IndexValue.Of(json, out var ordered), ordered);
-    }
-
     private IEnumerable<Row> EntriesAt(IRowReader view, KeyRange positions, long revision, bool descending)
     {
         if (_sorted is not null)
@@ -300,45 +263,76 @@ internal sealed class IndexScan
             return descending ? within.Reverse() : within;
         }
 
-        if (_isOneEntry)
-        {
-            return view.Get(Table, _prefix, revision) is { } entry ? [entry] : [];
-        }
-
         if (_isInKeyOrder)
         {
-            positions = new KeyRange(
-                (byte[])[.. _prefix, .. positions.Start.Span],
-                positions.End.IsEmpty ? Entries.End : (byte[])[.. _prefix, .. positions.End.Span]
-            );
+            return _selection.Prefixes is [var only]
+                ? EntriesOf(view, only, positions, revision, descending)
+                : Merge(view, positions, revision, descending);
         }
 
-        return view.List(Table, positions, revision, descending);
+        var ranges = Ranges
+            .Select(range => range.Within(positions))
+            .Where(static range => range.Contains(range.Start.Span));
+        return (descending ? ranges.Reverse() : ranges).SelectMany(range =>
+            view.List(Table, range, revision, descending)
+        );
+    }
+
+    /// <summary>The entries of a prefix that pins all columns, for the rows in a range of keys.</summary>
+    private IEnumerable<Row> EntriesOf(
+        IRowReader view,
+        IndexSelection.Pinned pinned,
+        KeyRange keys,
+        long revision,
+        bool descending
+    )
+    {
+        var prefix = pinned.Values;
+        if (_selection.IsOneEntry(pinned))
+        {
+            return view.Get(Table, prefix, revision) is { } entry && keys.Contains(entry.Value.Span) ? [entry] : [];
+        }
+
+        var entries = new KeyRange(
+            (byte[])[.. prefix, .. keys.Start.Span],
+            keys.End.IsEmpty ? KeyRange.Prefix(prefix).End : (byte[])[.. prefix, .. keys.End.Span]
+        );
+        return view.List(Table, entries, revision, descending);
     }
 
     /// <summary>
-    /// The entries that may satisfy a bound, such as <c>gt:30</c>, on the column after the prefix. A null value
-    /// satisfies no bound.
+    /// Merges the entries of all prefixes by their rows' keys. It reads each prefix in batches, because a thousand open
+    /// iterators of the store would take far more memory.
     /// </summary>
-    private KeyRange RangeOf(Operand bound)
+    private IEnumerable<Row> Merge(IRowReader view, KeyRange keys, long revision, bool descending)
     {
-        // A long value is encoded as its beginning and a hash. Values with the same beginning are then in no useful
-        // order, so all of them are read.
-        var same = KeyRange.Prefix((byte[])[.. _prefix, .. bound.Value.AsSpan(0, bound.SortedLength)]);
-        var includesSame =
-            bound.SortedLength < bound.Value.Length
-            || bound.Comparison is Comparison.LessOrEqual or Comparison.GreaterOrEqual;
-        return bound.Comparison is Comparison.Less or Comparison.LessOrEqual
-            ? new KeyRange((byte[])[.. _prefix, .. IndexValue.AfterNull], includesSame ? same.End : same.Start)
-            : new KeyRange(includesSame ? same.Start : same.End, End: default);
-    }
+        var maxBatch = Math.Min(MaxReadAhead, MaxSortedEntries / Math.Max(1, _selection.Prefixes.Count));
+        var batch = Math.Min(maxBatch, (_query.Limit ?? maxBatch) + 1);
+        var order = Comparer<ReadOnlyMemory<byte>>.Create(
+            (one, other) => descending ? other.Span.SequenceCompareTo(one.Span) : one.Span.SequenceCompareTo(other.Span)
+        );
 
-    /// <summary>
-    /// A filter whose operand is encoded by <see cref="IndexValue"/>. <c>SortedLength</c> is the length of the part
-    /// that determines its order: all of it, except for the hash of a long value.
-    /// </summary>
-    private readonly record struct Operand(Comparison Comparison, byte[] Value, int SortedLength)
-    {
-        public bool IsRangeBound => Comparison != Comparison.NotEqual && !IndexValue.IsNull(Value);
+        // The last entry of a full batch carries its prefix, which may have more.
+        var next = new PriorityQueue<(Row Entry, IndexSelection.Pinned? Unfinished), ReadOnlyMemory<byte>>(order);
+        _selection.Prefixes.ForEach(prefix => Fill(prefix, keys));
+        while (next.TryDequeue(out var first, out var key))
+        {
+            yield return first.Entry;
+            if (first.Unfinished is { } unfinished)
+            {
+                // A key followed by a zero byte is the lowest key after it.
+                Fill(unfinished, descending ? keys with { End = key } : keys with { Start = (byte[])[.. key.Span, 0] });
+            }
+        }
+
+        void Fill(IndexSelection.Pinned prefix, KeyRange rest)
+        {
+            var count = 0;
+            foreach (var entry in EntriesOf(view, prefix, rest, revision, descending).Take(batch))
+            {
+                IndexSelection.Pinned? more = ++count == batch ? prefix : null;
+                next.Enqueue((entry, more), entry.Value);
+            }
+        }
     }
 }

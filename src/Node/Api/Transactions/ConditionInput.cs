@@ -43,6 +43,11 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         var key = reader.RequiredKey(table);
         var comparison = ReadComparison(reader);
         var subject = Subject(reader);
+        if (comparison.IsColumnOnly() && subject is not (null or "column"))
+        {
+            reader.Fail("op", $"can't be {reader.Text("op")} in a condition on {subject}: it applies only to a column");
+        }
+
         var comparesAmount =
             subject == "value" && !TableNames.HasObjects(table) && reader.Kind("value") == JsonValueKind.Number;
         Binding<IReadOnlyList<Condition>>? bind = null;
@@ -110,7 +115,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
 
         if (!Where.TryParse(reader.Text("op"), out var comparison))
         {
-            reader.Fail("op", "must be one of eq, ne, lt, le, gt, ge");
+            reader.Fail("op", $"must be one of {string.Join(", ", Where.Operators)}");
         }
 
         return comparison;
@@ -180,14 +185,34 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         var value = reader.Optional("value");
         return (Table table, out IReadOnlyList<Condition> bound) =>
         {
-            bound = [CompareColumn(table, key, column, comparison, value!.Value)];
+            bound = [];
             // A free table has no declared columns, so any name is valid there.
             if (!table.Definition.IsFree && table.Definition.IndexOf(column) < 0)
             {
                 return table.Definition.UnknownColumn(column) with { Path = "column" };
             }
 
-            return CheckType(table.Definition, column, value.Value)?.In("value");
+            var type = table.Definition.TypeOf(column);
+            if (Operands.CheckColumn(type, comparison) is { } unfit)
+            {
+                return new ValidationError("column", unfit);
+            }
+
+            var operand = Operands.TypeOf(type, comparison).TextOf(value!.Value);
+            var fault = comparison switch
+            {
+                Comparison.In => Operands.ReadList(type, value.Value, out operand) is { } wrong
+                    ? new ValidationError("", wrong)
+                    : null,
+                Comparison.Prefix when value.Value.ValueKind != JsonValueKind.String => new ValidationError(
+                    "",
+                    "must be a string"
+                ),
+                Comparison.Prefix or Comparison.Contains => null,
+                _ => CheckType(table.Definition, column, value.Value),
+            };
+            bound = [CompareColumn(table, key, column, comparison, operand)];
+            return fault?.In("value");
         };
     }
 
@@ -252,7 +277,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
                     key,
                     column.Name,
                     Comparison.Equal,
-                    row.TryGetProperty(column.Name, out var value) ? value : default
+                    row.TryGetProperty(column.Name, out var value) ? column.Type.TextOf(value) : "null"u8.ToArray()
                 )
             );
         }
@@ -261,26 +286,17 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     }
 
     /// <summary>
-    /// A condition on one column. An undefined value, for a member that the object lacks, means null. A row that is
-    /// older than the column, or has a hidden value in it, is compared by the value that readers see.
+    /// A condition on one column. A row that is older than the column, or has a hidden value in it, is compared by the
+    /// value that readers see.
     /// </summary>
     private static Condition CompareColumn(
         Table table,
         byte[] key,
         string column,
         Comparison comparison,
-        JsonElement value
+        byte[] operand
     ) =>
-        Condition.OnColumn(
-            table.Name,
-            key,
-            column,
-            comparison,
-            value.ValueKind == JsonValueKind.Undefined
-                ? "null"u8.ToArray()
-                : table.Definition.TypeOf(column).TextOf(value),
-            table.Definition.EarlierOf(column)
-        ) with
+        Condition.OnColumn(table.Name, key, column, comparison, operand, table.Definition.EarlierOf(column)) with
         {
             Hides = table.Definition.Find(column)?.Hidden ?? ValueKinds.None,
         };

@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using System.Text.Json;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.Node.Core.Tables;
 
@@ -122,7 +123,7 @@ internal sealed class RowFilter
 /// <summary>A filter whose value has been read by the type of its column.</summary>
 /// <param name="Name">The member of the row, in UTF-8.</param>
 /// <param name="Column">That member's column; null in a table without columns.</param>
-/// <param name="Operand">The JSON to compare with, in its stored form.</param>
+/// <param name="Operand">The JSON to compare with, in its stored form; an array for <c>in</c>.</param>
 /// <param name="Text">
 /// The operand to use instead if the row's value is a string; empty to use the same. For <c>age:eq:5</c> in a column of
 /// any type, the operand is <c>5</c> and this is <c>"5"</c>, so both kinds of rows match.
@@ -138,11 +139,21 @@ internal sealed record BoundFilter(
     // The operand as a number; null if it is none.
     private readonly double? _number = NumberOf(Operand.Span);
 
+    // The values that in or contains looks for; null for other operators.
+    private readonly JsonSet? _wanted = Comparison switch
+    {
+        Comparison.In => JsonSet.OfElements(Operand.Span),
+        Comparison.Contains => JsonSet.Of(Operand.Span, Text.Span),
+        _ => null,
+    };
+
     // A shortcut for a filter such as name:eq:Ann. A row without escapes can pass only if its bytes contain Ann. The
     // quotes are left out, because they are too common to search for quickly. Empty if the shortcut does not apply, as
     // when a row may lack the column and show a default.
     private readonly ReadOnlyMemory<byte> _requiredText =
-        Comparison == Comparison.Equal && IsPlainText(Operand.Span) && Column?.ValueInOlderRows is null
+        Comparison is Comparison.Equal or Comparison.Prefix or Comparison.Contains
+        && IsPlainText(Operand.Span)
+        && Column?.ValueInOlderRows is null
             ? Operand[1..^1]
             : default;
 
@@ -162,6 +173,18 @@ internal sealed record BoundFilter(
         }
 
         var value = ValueIn(row) is { IsEmpty: false } found ? found : "null"u8;
+        if (_wanted is not null)
+        {
+            return Comparison == Comparison.In ? _wanted.Contains(value) : _wanted.ContainsElementOf(value);
+        }
+
+        if (Comparison == Comparison.Prefix)
+        {
+            return IsPlainText(value) && IsPlainText(Operand.Span)
+                ? value[1..^1].StartsWith(Operand.Span[1..^1])
+                : value[0] == '"' && JsonValues.Holds(value.ToArray(), Comparison, Operand);
+        }
+
         var operand = !Text.IsEmpty && value[0] == '"' ? Text : Operand;
         return QuickOrder(value, operand.Span) is { } order
             ? Comparisons.Holds(order, Comparison)

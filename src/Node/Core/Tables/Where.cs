@@ -16,14 +16,17 @@ namespace RaftCluster.Node.Core.Tables;
 /// at:ge:2030-01-31       a column of times: a date is its midnight in UTC
 /// name:eq:null           null, in every type of column
 /// address.city:eq:Rome   dots lead into objects
+/// age:in:[30,40]         a JSON array, whose values keep their types
+/// name:prefix:An         always text
+/// tags:contains:red      an element of an array, read as in a column of any type
 /// </code>
 /// </summary>
 /// <param name="Text">The operand, as the caller wrote it.</param>
 internal sealed record Where(string Column, Comparison Comparison, string Text)
 {
-    public const string Form = "column:op:value, op being one of eq, ne, lt, le, gt, ge";
+    public const string Form = "column:op:value, op being one of eq, ne, lt, le, gt, ge, in, prefix, contains";
 
-    public static readonly string[] Operators = ["eq", "ne", "lt", "le", "gt", "ge"];
+    public static readonly string[] Operators = ["eq", "ne", "lt", "le", "gt", "ge", "in", "prefix", "contains"];
 
     /// <summary>Reads a filter.</summary>
     /// <returns>Null if the text is not a filter.</returns>
@@ -56,24 +59,29 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         }
 
         // A value inside an object may have any type.
-        var type = definition.TypeOf(Column);
-        var date = Text is ['"', .. var quoted, '"'] ? quoted : Text;
-        var isDate = type == ColumnKind.Time && date is [_, _, _, _, '-', _, _, '-', _, _];
-        var complete = isDate ? this with { Text = $"{date}T00:00:00Z" } : this;
-        if (complete.ReadOperand(type, out var operand) is { } wrong)
+        var columnType = definition.TypeOf(Column);
+        if (Operands.CheckColumn(columnType, Comparison) is { } unfit)
         {
-            return new ValidationError(Column, $"is compared with '{Text}', which {wrong}");
+            return new ValidationError(Column, unfit);
+        }
+
+        var type = Operands.TypeOf(columnType, Comparison);
+        var isList = Comparison == Comparison.In;
+        if ((isList ? ReadList(type, out var operand) : ReadOperand(type, out operand)) is { } wrong)
+        {
+            var subject = isList ? "a list" : $"'{Text}'";
+            return new ValidationError(Column, $"is compared with {subject}, which {wrong}");
         }
 
         // An operand that is no JSON string may also match the string with the same text, in two cases:
         // - In a column of any type, eq:5 finds 5 and "5".
         // - A string column that is not nullable has no null, so eq:null finds the word "null". This holds only for eq,
         //   because ne:null asks for every row that has a value.
-        var canOnlyBeText = type == ColumnKind.String && !column!.Nullable && Comparison == Comparison.Equal;
-        var matchesText = operand[0] != '"' && (type == ColumnKind.Any || canOnlyBeText);
+        var canOnlyBeText = Comparison == Comparison.Equal && type == ColumnKind.String && !column!.Nullable;
+        var matchesText = !isList && operand[0] != '"' && (type == ColumnKind.Any || canOnlyBeText);
 
         var name = column?.Utf8Name ?? Encoding.UTF8.GetBytes(Column);
-        bound = new BoundFilter(name, column, Comparison, operand, matchesText ? Quote(Text) : null)
+        bound = new BoundFilter(name, column, Comparison, operand, matchesText ? Operands.Quote(Text) : null)
         {
             Path = [.. path.Select(Encoding.UTF8.GetBytes)],
         };
@@ -109,14 +117,29 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
             || (Utf8Parser.TryParse(text, out double _, out var length) && length == text.Length);
     }
 
-    private static byte[] Quote(string text) => JsonText.Write(writer => writer.WriteStringValue(text));
+    /// <inheritdoc cref="Operands.ReadList"/>
+    private string? ReadList(ColumnKind type, out byte[] operand)
+    {
+        operand = Encoding.UTF8.GetBytes(Text);
+        if (StrictJson.Check(operand) is { } invalid)
+        {
+            return $"{Operands.NotAnArray} ({(invalid.Path.Length > 0 ? invalid.Path : "it")} {invalid.Detail})";
+        }
+
+        using var json = JsonDocument.Parse(operand, StrictJson.Options);
+        return Operands.ReadList(type, json.RootElement, out operand);
+    }
 
     /// <summary>Turns the caller's text into JSON, in the form in which a column of this type stores it.</summary>
     /// <returns>What is wrong with the text; null if it fits the type.</returns>
     private string? ReadOperand(ColumnKind type, out byte[] operand)
     {
-        operand = Encoding.UTF8.GetBytes(Text);
-        if (Text == "null")
+        var text =
+            type != ColumnKind.Time ? Text
+            : Text is ['"', .. var quoted, '"'] ? $"\"{Operands.CompleteTime(quoted)}\""
+            : Operands.CompleteTime(Text);
+        operand = Encoding.UTF8.GetBytes(text);
+        if (text == "null" && Comparison != Comparison.Prefix)
         {
             return null;
         }
@@ -130,11 +153,9 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
             return type.Check(json.RootElement);
         }
 
-        // Anything else, such as Ann without quotes, can only be a string. In a URL, the + of a time's offset arrives
-        // as a space, so "10:00:00 02:00" is turned back into "10:00:00+02:00".
-        var text = type == ColumnKind.Time && Text is [.., ' ', _, _, ':', _, _] ? $"{Text[..^6]}+{Text[^5..]}" : Text;
+        // Anything else, such as Ann without quotes, can only be a string.
         var wrong = type.Format?.Convert(text, out text);
-        operand = Quote(text);
+        operand = Operands.Quote(text);
         return type.Accepts(JsonValueKind.String) ? wrong : $"is not JSON of type {type}";
     }
 }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.LogTool;
@@ -186,14 +187,5 @@ internal static class TransactionText
             _ => "revision-in",
         };
 
-    private static string Name(Comparison comparison) =>
-        comparison switch
-        {
-            Comparison.Equal => "eq",
-            Comparison.NotEqual => "ne",
-            Comparison.Less => "lt",
-            Comparison.LessOrEqual => "le",
-            Comparison.Greater => "gt",
-            _ => "ge",
-        };
+    private static string Name(Comparison comparison) => Where.Operators[(int)comparison - 1];
 }
