@@ -13,6 +13,7 @@ internal sealed class RowHistory(string table, byte[] key, int limit) : Lookup
     /// <summary>A page is read without a pause and sent from memory, so it is short whatever the limit.</summary>
     public const int MaxVersions = 100;
 
+    /// <summary>A page ends after so many bytes of values and of the change log.</summary>
     private const int MaxPageBytes = 256 << 10;
 
     public override Problem? Authorize(RequestContext request, Caller caller) =>
@@ -50,14 +51,41 @@ internal sealed class RowHistory(string table, byte[] key, int limit) : Lookup
                 return page with { Next = Math.Max(written, view.OldestRevision) };
             }
 
+            var item = new HistoryItem(written, shaper.Shape(view, name, written, row));
+            bytes += item.Row?.Value.Length ?? 0;
+
             // The version that was current at the oldest revision may be older, and the change log then lacks it.
-            long? time = written >= view.OldestRevision ? ChangeTimes.Of(view, written) : null;
-            var shaped = shaper.Shape(view, name, written, row);
-            versions.Add(new HistoryItem(written, time, shaped));
-            bytes += shaped?.Value.Length ?? 0;
+            if (written >= view.OldestRevision)
+            {
+                using var changes = view.Changes(new ChangePosition(written));
+                changes.ShowsRanges = true;
+                Expect.That(changes.NextTransaction(), "the change log has every revision from the oldest on");
+                item = item with { Time = changes.Time, HasExpired = row is null && Expires(changes, name) };
+                bytes += changes.Length;
+            }
+
+            versions.Add(item);
         }
 
         return page;
+    }
+
+    /// <summary>Whether the iterator's transaction deletes the row because it has expired.</summary>
+    private bool Expires(IChangeIterator changes, byte[] name)
+    {
+        while (changes.NextChange())
+        {
+            if (
+                changes.ExactKind == ChangeOperation.Expire
+                && changes.Key.SequenceEqual(key)
+                && changes.Table.SequenceEqual(name)
+            )
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     /// <summary>The changes up to a revision, newest first. A delete has no row.</summary>
@@ -79,9 +107,14 @@ internal sealed class RowHistory(string table, byte[] key, int limit) : Lookup
 }
 
 /// <summary>One change of a row.</summary>
-/// <param name="Time">In microseconds since 1970; null if it was compacted.</param>
 /// <param name="Row">What it wrote, with the columns that the table had then; null for a delete.</param>
-internal sealed record HistoryItem(long Revision, long? Time, Row? Row);
+internal sealed record HistoryItem(long Revision, Row? Row)
+{
+    /// <summary>In microseconds since 1970; null if it was compacted.</summary>
+    public long? Time { get; init; }
+
+    public bool HasExpired { get; init; }
+}
 
 /// <summary>A page of a row's history, up to the revision <paramref name="At"/>.</summary>
 internal sealed record HistoryListed(

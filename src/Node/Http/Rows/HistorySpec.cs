@@ -15,6 +15,7 @@ internal static class HistorySpec
                 Required("revision", Long),
                 Optional("at", Timestamp, "When a leader accepted the change. Absent before oldestRevision."),
                 Required("op", Words("insert", "update", "delete")),
+                Optional("expired", Bool, "Present on a delete if the row's ttl or lease ran out."),
                 Optional("version", Long),
                 Optional("value", Any, "Text in kv. Otherwise the row, with the columns that its table had then."),
                 Optional("value64", Base64Text, "In kv: a value that is not UTF-8."),
@@ -47,7 +48,7 @@ internal static class HistorySpec
                     "limit",
                     Int.Between(1, RangeParameters.MaxPageSize),
                     $"The maximum number of items. A page ends after {RowHistory.MaxVersions}, "
-                        + "or earlier if values are large."
+                        + "or earlier if values or transactions are large."
                 ),
                 CommonSpec.Revision,
                 .. RequestHeaders.OfReads,

@@ -85,6 +85,11 @@ internal static class ReadHistory
                 _ => "update",
             }
         );
+        if (item.HasExpired)
+        {
+            json.WriteBoolean("expired", value: true);
+        }
+
         if (item.Row is { } row)
         {
             json.WriteNumber("version", row.Version);
