@@ -21,6 +21,7 @@ public partial class RaftClusterClient : IDisposable
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
     private readonly RowCalls _kv;
+    private readonly HistoryCalls _history;
 
     /// <summary>Creates a client with the given options.</summary>
     /// <param name="options">The endpoints, credentials and timeouts.</param>
@@ -35,6 +36,7 @@ public partial class RaftClusterClient : IDisposable
         _dispatcher = new Dispatcher(options, parent?._dispatcher.Connection ?? new(options, _transport), _session);
         _requests = parent?._requests.For(session) ?? new Requests(options, _session);
         _kv = RowCalls.OfKv(_dispatcher, _requests);
+        _history = new HistoryCalls("kv", _dispatcher, _requests);
         Tables = new TableCatalog(_dispatcher, _requests);
         Tokens = new TokenCatalog(_dispatcher, _requests);
         Sites = new SiteCatalog(_dispatcher, _requests);
@@ -57,6 +59,7 @@ public partial class RaftClusterClient : IDisposable
         _dispatcher = null!;
         _requests = null!;
         _kv = null!;
+        _history = null!;
         Tables = null!;
         Tokens = null!;
         Sites = null!;
@@ -303,6 +306,26 @@ public partial class RaftClusterClient : IDisposable
         ReadOptions? options = null,
         CancellationToken cancellation = default
     ) => _kv.ListPageAsync(query, after, options, cancellation);
+
+    /// <summary>Lists the versions and deletes of a row, newest first, as far back as the history is kept.</summary>
+    /// <param name="key">The row's key.</param>
+    /// <param name="options">The consistency of the read, and the revision to begin at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public virtual IAsyncEnumerable<HistoryItem> HistoryAsync(
+        string key,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _history.ListAsync(key, options, cancellation);
+
+    /// <summary>Returns one page of the history of a row, and the revision at which the kept history ends.</summary>
+    /// <param name="key">The row's key.</param>
+    /// <param name="options">The consistency of the read, and the revision to begin at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public virtual Task<HistoryPage> HistoryPageAsync(
+        string key,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _history.ReadPageAsync(key, options, owner: null, cancellation);
 
     /// <summary>Counts the rows that match a query.</summary>
     /// <param name="query">The rows to select.</param>

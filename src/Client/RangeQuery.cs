@@ -15,6 +15,12 @@ public sealed record RangeQuery
     public string? End { get; init; }
 
     /// <summary>
+    /// Lists one level of keys. The keys that have this separator after the prefix come as folders, each once: see
+    /// <see cref="Row.IsFolder"/>. It can't be combined with filters, an index, sorting or a count.
+    /// </summary>
+    public string? Separator { get; init; }
+
+    /// <summary>
     /// The index in whose order the rows come; null for the order of the keys. Filters that are equal on its leading
     /// columns, and a range on the next one, limit what the node reads.
     /// </summary>

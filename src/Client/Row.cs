@@ -45,6 +45,12 @@ public sealed record Row(
     /// </summary>
     public int Conflicts { get; init; }
 
+    /// <summary>
+    /// In a listing with a <see cref="RangeQuery.Separator"/>: whether this stands for the rows whose keys begin with
+    /// its key. A folder has no value, and its revision and version are 0.
+    /// </summary>
+    public bool IsFolder { get; init; }
+
     /// <summary>The value as text.</summary>
     public string Text => System.Text.Encoding.UTF8.GetString(Value.Span);
 

@@ -4,6 +4,7 @@ namespace RaftCluster.Client;
 public class TableClient
 {
     private readonly RowCalls _rows;
+    private readonly HistoryCalls _history;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected TableClient()
@@ -11,6 +12,7 @@ public class TableClient
         Name = null!;
         Indexes = null!;
         _rows = null!;
+        _history = null!;
     }
 
     internal TableClient(string name, Dispatcher dispatcher, Requests requests)
@@ -18,6 +20,7 @@ public class TableClient
         Name = name;
         Indexes = new IndexCatalog(name, dispatcher, requests);
         _rows = new RowCalls(name: "rows", $"/v1/tables/{KeyPath.Encode(name)}/rows", dispatcher, requests);
+        _history = new HistoryCalls(name, dispatcher, requests);
     }
 
     /// <summary>The table's name.</summary>
@@ -197,6 +200,26 @@ public class TableClient
         ReadOptions? options = null,
         CancellationToken cancellation = default
     ) => _rows.ListPageAsync(query, after, options, cancellation);
+
+    /// <summary>Lists the versions and deletes of a row, newest first, as far back as the history is kept.</summary>
+    /// <param name="key">The row's key.</param>
+    /// <param name="options">The consistency of the read, and the revision to begin at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public virtual IAsyncEnumerable<HistoryItem> HistoryAsync(
+        string key,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _history.ListAsync(key, options, cancellation);
+
+    /// <summary>Returns one page of the history of a row, and the revision at which the kept history ends.</summary>
+    /// <param name="key">The row's key.</param>
+    /// <param name="options">The consistency of the read, and the revision to begin at.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public virtual Task<HistoryPage> HistoryPageAsync(
+        string key,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _history.ReadPageAsync(key, options, owner: null, cancellation);
 
     /// <summary>Counts the rows that match a query.</summary>
     /// <param name="query">The rows to select.</param>

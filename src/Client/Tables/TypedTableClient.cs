@@ -248,6 +248,14 @@ public class TableClient<T>
     private static RangeQuery WithValues(RangeQuery query)
     {
         ArgumentNullException.ThrowIfNull(query);
+        if (query.Separator is not null)
+        {
+            throw new ArgumentException(
+                "A folder has no value to deserialize. To list with a separator, use the table's untyped Rows.",
+                nameof(query)
+            );
+        }
+
         return query.KeysOnly
             ? throw new ArgumentException(
                 "Rows that are listed without their values can't be deserialized. To "

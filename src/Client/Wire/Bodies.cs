@@ -24,6 +24,39 @@ internal sealed record DeleteBody(long Revision, JsonElement Deleted)
 /// <summary>A page of rows, or only their count if that was requested.</summary>
 internal sealed record RangeBody(long Revision, RangeItem[]? Items, string? Next, long? Count);
 
+internal sealed record HistoryBody(long Revision, long OldestRevision, HistoryItemBody[]? Items, long? Next);
+
+internal sealed record HistoryItemBody(
+    long Revision,
+    DateTimeOffset? At,
+    string? Op,
+    bool? Expired,
+    long? Version,
+    ListedValue Value,
+    byte[]? Value64,
+    string? ContentType,
+    long? Lease
+)
+{
+    /// <summary>Makes the item, given the bytes from which this was deserialized.</summary>
+    internal HistoryItem ToItem(byte[] json)
+    {
+        var kind = Op switch
+        {
+            "insert" => ChangeKind.Insert,
+            "delete" => ChangeKind.Delete,
+            _ => ChangeKind.Update,
+        };
+        var value = kind is ChangeKind.Delete ? null : new RowValue(Value64 ?? Value.BytesIn(json), ContentType);
+        return new HistoryItem(Revision, At, kind, value)
+        {
+            Version = Version,
+            Lease = Lease,
+            Expired = Expired == true,
+        };
+    }
+}
+
 /// <summary>The response to an insert: the key that was made.</summary>
 internal sealed record InsertBody(long Revision, long Version, string Key);
 

@@ -16,6 +16,7 @@ namespace RaftCluster.Client;
 [JsonSerializable(typeof(InsertBody))]
 [JsonSerializable(typeof(DeleteBody))]
 [JsonSerializable(typeof(RangeBody))]
+[JsonSerializable(typeof(HistoryBody))]
 [JsonSerializable(typeof(TableDefinition))]
 [JsonSerializable(typeof(TablesBody))]
 [JsonSerializable(typeof(IndexDefinition))]

@@ -13,6 +13,8 @@ internal sealed class RangeItem
 
     public byte[]? Key64 { get; set; }
 
+    public bool Folder { get; set; }
+
     public ListedValue Value { get; set; }
 
     public byte[]? Value64 { get; set; }
@@ -42,13 +44,14 @@ internal sealed class RangeItem
     internal Row ToRow(byte[] json) =>
         new(
             Key64 is null ? Key! : KeyText.Of(Key64),
-            Value64 ?? Value.Unescaped ?? json[Value.Position],
+            Value64 ?? Value.BytesIn(json),
             ContentType,
             Revision,
             Version,
             Created
         )
         {
+            IsFolder = Folder,
             Lease = Lease,
             Conflicts = Conflicts ?? 0,
             TimeLeft = TtlMs is { } left ? TimeSpan.FromMilliseconds(left) : null,
@@ -60,7 +63,11 @@ internal sealed class RangeItem
 /// if only keys were requested. Only its position is noted, so that no document is built for each row.
 /// </summary>
 [JsonConverter(typeof(ListedValueConverter))]
-internal readonly record struct ListedValue(Range Position, byte[]? Unescaped = null);
+internal readonly record struct ListedValue(Range Position, byte[]? Unescaped = null)
+{
+    /// <summary>The value, given the bytes from which it was deserialized.</summary>
+    internal byte[] BytesIn(byte[] json) => Unescaped ?? json[Position];
+}
 
 internal sealed class ListedValueConverter : JsonConverter<ListedValue>
 {

@@ -42,6 +42,7 @@ internal static class RangeTarget
         Add(target, "prefix", query.Prefix);
         Add(target, "start", query.Start);
         Add(target, "end", query.End);
+        Add(target, "separator", query.Separator);
         Add(target, "index", query.Index);
         foreach (var filter in query.Where.IsDefault ? [] : query.Where)
         {
