@@ -20,6 +20,12 @@ internal sealed record RangeQuery
     /// <summary>The index whose order the rows have; null for the order of their keys.</summary>
     public string? Index { get; init; }
 
+    /// <summary>The column that the rows are sorted by; null for none. It excludes <see cref="Index"/>.</summary>
+    public string? Sort { get; init; }
+
+    /// <summary>The columns to return; empty for whole rows.</summary>
+    public ImmutableArray<string> Columns { get; init; } = [];
+
     /// <summary>The complete range of keys, over all pages.</summary>
     public KeyRange Range { get; init; }
 
@@ -64,6 +70,16 @@ internal sealed record RangeQuery
                 text.Append(culture, $"{column.Length}/{operand.Length}/{comparison}/{column}{operand}");
             }
 
+            if (Sort is not null)
+            {
+                text.Append(culture, $"sort{Sort.Length}/{Sort}");
+            }
+
+            foreach (var column in Columns)
+            {
+                text.Append(culture, $"column{column.Length}/{column}");
+            }
+
             if (Level is { } level)
             {
                 text.Append(culture, $"{level.PrefixLength}:{Convert.ToHexString(level.Separator.Span)}/");
@@ -103,6 +119,23 @@ internal sealed record RangeQuery
             {
                 Start = Range.Clamp((byte[])[.. key.Span, 0]),
             };
+    }
+
+    /// <summary>Rejects a name in <see cref="Sort"/> or <see cref="Columns"/> that the table does not have.</summary>
+    public Problem? CheckColumns(TableDefinition definition)
+    {
+        var problem = Sort is null ? null : Check("sort", Sort);
+        foreach (var column in Columns)
+        {
+            problem ??= Check("columns", column);
+        }
+
+        return problem;
+
+        Problem? Check(string field, string name) =>
+            RowField.Locate(name, definition) is null && definition.UnknownColumn(name) is var fault
+                ? Problem.Malformed(field, $"{field}: {fault.Path} {fault.Detail}")
+                : null;
     }
 
     /// <summary>

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -13,7 +14,8 @@ namespace RaftCluster.Node.Api;
 /// The caller starts with <see cref="Begin"/>. Then it either calls <see cref="CountAsync"/>, or it passes
 /// <see cref="First"/> to <see cref="WriteSliceAsync"/>, and continues with the returned slice and a
 /// <see cref="NextView"/> until <see cref="Slice.IsEnd"/>. A page is one response, which may have many slices. A
-/// <c>Pace</c> makes a long scan yield its thread to other reads now and then.
+/// <c>Pace</c> makes a long scan yield its thread to other reads now and then. A list with a sort calls
+/// <see cref="SortAsync"/> before it writes.
 /// </remarks>
 internal sealed class RangeScan(RangeQuery query)
 {
@@ -21,7 +23,7 @@ internal sealed class RangeScan(RangeQuery query)
     /// How many bytes are written from one view. A client may read slowly, and a view that stays open that long would
     /// keep the storage from cleaning up.
     /// </summary>
-    private const long SliceBytes = 256 << 10;
+    public const long SliceBytes = 256 << 10;
 
     /// <summary>How many bytes are read from one view, when filters let few rows through.</summary>
     private const long SliceBytesRead = 4 << 20;
@@ -34,11 +36,14 @@ internal sealed class RangeScan(RangeQuery query)
     private RangeQuery _query = query;
     private RangeCursor _cursor = null!;
 
+    // Reads in place of the cursor if the list is sorted by a column.
+    private SortedScan? _sorted;
+
     // For page tokens: the revision that is read, with the id of the leader's term that made it (its timeline).
     private TimelinePosition _position;
 
     /// <summary>How many rows were read; null for a plain list, which reads what it returns.</summary>
-    public long? Scanned => _cursor.IsPlainList ? null : _cursor.Scanned;
+    public long? Scanned => _sorted?.Scanned ?? (_cursor.IsPlainList ? null : _cursor.Scanned);
 
     public RowForm Form => _cursor.Form;
 
@@ -83,6 +88,15 @@ internal sealed class RangeScan(RangeQuery query)
 
         return null;
     }
+
+    /// <inheritdoc cref="SortedScan.BeginAsync"/>
+    public ValueTask<Problem?> SortAsync(
+        RequestContext request,
+        Pace pace,
+        IRowReader view,
+        long revision,
+        Reservation memory
+    ) => _sorted!.BeginAsync(request, pace, view, revision, memory);
 
     /// <summary>Forgets the rows that <see cref="FindEndOfPageAsync"/> has read, which are read again.</summary>
     public void ResetScanned() => _cursor.Scanned = 0;
@@ -162,6 +176,11 @@ internal sealed class RangeScan(RangeQuery query)
         int limit
     )
     {
+        if (_sorted is not null)
+        {
+            return _sorted.HasMore ? TokenAfter(_sorted.LastKey) : null;
+        }
+
         var last = ReadOnlyMemory<byte>.Empty;
         foreach (var candidate in _cursor.Read(view, _query.Table, _query.Rest, revision, _query.Descending))
         {
@@ -196,6 +215,11 @@ internal sealed class RangeScan(RangeQuery query)
         Slice slice
     )
     {
+        if (_sorted is not null)
+        {
+            return await _sorted.WriteSliceAsync(request, pace, rows, view, revision, slice);
+        }
+
         var maxWritten = rows.Written + SliceBytes;
         var rowsLeft = slice.Left;
         var lastKey = slice.LastKey;
@@ -283,6 +307,19 @@ internal sealed class RangeScan(RangeQuery query)
         if (!_query.Filters.IsEmpty && RowFilter.Bind(_query.Filters, table.Definition, out filter) is { } fault)
         {
             return Problem.Malformed("where", $"where: {fault.Path} {fault.Detail}");
+        }
+
+        if (_query.CheckColumns(table.Definition) is { } unknown)
+        {
+            return unknown;
+        }
+
+        // A count is the same in any order.
+        if (_query is { Sort: { } sort, CountOnly: false })
+        {
+            _sorted = new SortedScan(_query, RowField.Locate(sort, table.Definition)!, form, filter);
+            _cursor = new RangeCursor(form, filter, index: null);
+            return null;
         }
 
         var problem = IndexScan.Choose(view, revision, _query, filter, out var index);

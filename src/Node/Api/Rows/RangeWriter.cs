@@ -49,6 +49,9 @@ internal sealed class RangeWriter(
 
     public bool IsLines => asLines;
 
+    /// <summary>The columns to write; null for whole rows.</summary>
+    public ChosenColumns? Columns { get; init; }
+
     public void Begin(long revision)
     {
         if (!asLines)
@@ -69,6 +72,7 @@ internal sealed class RangeWriter(
     {
         // Format before measuring, because the table's defaults can make a short row long.
         row = ItemWriter.Format(row, form, keysOnly || KeyLevel.IsFolder(row));
+        row = Columns is null || row.Value.IsEmpty ? row : row with { Value = Columns.Cut(row.Value) };
         // Reserve for the worst case, in which every byte of text must be escaped.
         var maxBytes =
             (ResponseSlice.MaxEscapedBytes * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))

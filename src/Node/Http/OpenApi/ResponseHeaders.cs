@@ -75,7 +75,7 @@ internal static class ResponseHeaders
     public static readonly Header Scanned = Header.Common(
         HeaderNames.Scanned,
         Long,
-        "With where or index: how many rows were read. A long response has the field scanned at its end instead."
+        "With where, index or sort: how many rows were read. A long response has the field scanned instead."
     );
 
     public static readonly Header Next = Header.Common(

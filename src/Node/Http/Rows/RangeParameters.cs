@@ -29,7 +29,7 @@ internal static class RangeParameters
     ];
 
     /// <summary>The parameters of a request for a range of rows that have columns.</summary>
-    public static readonly string[] ParametersOfTables = [.. Parameters, "where", "index"];
+    public static readonly string[] ParametersOfTables = [.. Parameters, "where", "index", "sort", "columns"];
 
     public const int MaxFilters = 16;
 
@@ -46,6 +46,8 @@ internal static class RangeParameters
         int? limit = null;
         PageToken? after = null;
         KeyLevel? level = null;
+        string? sort = null;
+        ImmutableArray<string> columns = [];
         ImmutableArray<Where> filters = [];
         var index = TableNames.HasObjects(table) ? query.Take("index") : null;
         var problem =
@@ -58,6 +60,8 @@ internal static class RangeParameters
             ?? ReadLimit(in query, out limit)
             ?? ReadAfter(in query, out after)
             ?? ReadFilters(in query, table, out filters)
+            ?? ColumnParameters.ReadSort(in query, table, index is not null, out sort)
+            ?? ColumnParameters.ReadColumns(in query, table, keys, out columns)
             ?? (index is null ? null : IndexChecks.CheckName(index))
             ?? query.RejectUnknown(TableNames.HasObjects(table) ? ParametersOfTables : Parameters);
         if (problem is not null)
@@ -84,6 +88,8 @@ internal static class RangeParameters
             Table = table,
             Filters = filters,
             Index = index,
+            Sort = sort,
+            Columns = columns,
             Range = keyRange,
             Level = level,
             Limit = limit,

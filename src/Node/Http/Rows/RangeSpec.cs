@@ -183,9 +183,20 @@ internal static class RangeSpec
                     "Reads through this index, in the order of its columns and then of the keys. Filters with eq on "
                         + "its leading columns, and a range on the next one, bound the rows that are read."
                 ),
+                InQuery(
+                    "sort",
+                    Text,
+                    "Sorts the rows by this column, and then by key: null, false, true, numbers, strings, arrays, "
+                        + "objects. An index that fits is used. Not with index, nor in a leaderless table."
+                ),
+                InQuery(
+                    "columns",
+                    Text,
+                    "Returns only these columns of each row: names with commas between them, or a JSON array of names."
+                ),
             ],
             Responses = [Page(_jsonRowsOrCount, _jsonItem) with { Headers = [Next, Scanned] }],
-            Problems = [TableAbsent, NoSuchIndex, IndexNotReady],
+            Problems = [TableAbsent, NoSuchIndex, IndexNotReady, TooLarge],
         };
 
     public static EndpointSpec DeleteInTable() =>
