@@ -42,7 +42,7 @@ internal readonly struct EntryRules(byte format)
     /// <summary>The lease of a row's TTL has a mark until it is first renewed.</summary>
     public bool MarksDeadlines => format >= 11;
 
-    /// <summary>The change log, and the tombstone of a shared row on a client's lease, say that a row expired.</summary>
+    /// <summary>The change log and a shared row's tombstone say whether the row's lease ran out.</summary>
     public bool RecordsExpiries => format >= 11;
 
     /// <summary>A marked retry fails if the outcome of its first attempt may have been evicted.</summary>

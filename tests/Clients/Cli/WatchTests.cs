@@ -46,6 +46,20 @@ public sealed class WatchTests : IAsyncLifetime
         );
     }
 
+    [Theory]
+    [InlineData("delete", "delete")]
+    [InlineData("delete,expire", "expire")]
+    public async Task Expiry_is_printed_as_a_delete_unless_op_names_it(string op, string printed)
+    {
+        const string Expiry =
+            """{"revision":3,"term":2,"index":4,"at":"2026-11-22T21:45:00.123Z","changes":[{"op":"delete","table":"t","key":"a","before":{},"after":null,"expired":true},{"op":"delete","table":"t","key":"b","before":{},"after":null}]}""";
+        _ = _node.On("GET", $"/v1/changes?from=3&op={op}", 200, Expiry + "\n");
+        var prompt = Prompt();
+
+        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("watch", "--from", "3", "--op", op, "--limit", "1"));
+        Assert.Equal($"3\t{printed}\tt\ta\t{{}}\n3\tdelete\tt\tb\t{{}}\n", prompt.Out);
+    }
+
     [Fact]
     public async Task As_JSON_it_prints_what_the_node_wrote()
     {

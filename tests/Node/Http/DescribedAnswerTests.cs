@@ -75,6 +75,7 @@ public sealed class DescribedAnswerTests
         await CheckOpenRequestsAsync();
         await CheckTroubleAsync();
         await CheckSubscriptionsAsync();
+        await CheckExpiryAsync();
         await CheckSignInAsync();
 
         Assert.True(_faults.Count == 0, string.Join('\n', _faults));
@@ -214,6 +215,16 @@ public sealed class DescribedAnswerTests
         await CheckAsync(node, new("200", "POST", "/v1/compact", $$"""{"revision":{{node.Store.Applied.Revision}}}"""));
         await CheckAsync(node, new("200", "POST", "/v1/compact", """{"revision":99,"raise":true,"force":true}"""));
         await CheckAsync(node, new("200", "GET", Path));
+    }
+
+    private async Task CheckExpiryAsync()
+    {
+        await using var node = await ApiTour.StartAsync();
+        Features.Subscriptions.TestWorker.DateChanges(node);
+        await CheckAsync(node, new("201", "PUT", "/v1/subscriptions/e", """{"on":["expire"]}"""));
+        await node.PutAsync("a?ttl=100ms", "1");
+        await CheckAsync(node, new("200", "POST", "/v1/subscriptions/e/take?wait=1m"));
+        await CheckAsync(node, new("200", "GET", "/v1/changes?from=1&op=expire&wait=1m"));
     }
 
     private async Task<Answer> CheckAsync(TestNode node, ApiTour.Step step)

@@ -117,6 +117,36 @@ internal sealed class ModelSite : IDisposable
         return new WritingSites(rows).Of(Bytes(Shared), Bytes(key), revision);
     }
 
+    /// <summary>What the change log says of the last change of any row of the table.</summary>
+    public ChangeOperation? LastChange()
+    {
+        using var rows = _store.Read();
+        using var changes = rows.Changes(new ChangePosition(rows.OldestRevision));
+        ChangeOperation? last = null;
+        while (changes.NextTransaction())
+        {
+            while (changes.NextChange())
+            {
+                last = changes.Table.SequenceEqual(Bytes(Shared)) ? changes.ExactKind : last;
+            }
+        }
+
+        return last;
+    }
+
+    /// <summary>Ends a row's lease, as the leader does when its time has run out.</summary>
+    public void Expire(string key)
+    {
+        var id = Leased(key)!.Value.Lease;
+        long created;
+        using (var rows = _store.Read())
+        {
+            created = rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), Revision)!.Created;
+        }
+
+        Do(new Operation.EndLeases([id], Term: 1) { Created = [created] });
+    }
+
     /// <summary>The versions of a row that lost.</summary>
     public List<RowVersion> Lost(string key)
     {

@@ -53,6 +53,23 @@ public sealed class SubscriptionRestoreTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Incremental_backup_tells_an_expiry_from_a_delete()
+    {
+        await _node.SubscribeAsync("""{"on":["delete"]}""");
+        await BackUpAsync();
+        await _node.PutAsync("cancelled?ttl=1h", "v");
+        await _node.ExpectAsync(200, "DELETE", "/v1/kv/cancelled");
+        var due = await _node.PutAsync("due?ttl=100ms", "v");
+        await _node.WaitForEndOfLeaseAsync(due.Json.GetProperty("lease").GetInt64());
+
+        await using var restored = await RestoreAsync(long.MaxValue);
+
+        await restored.ExpectAsync(200, "POST", $"{One}/resume");
+        var expired = (await restored.DrainAsync(2)).Where(one => one.TryGetProperty("expired", out _));
+        Assert.Equal("due", Assert.Single(expired).Text("key"));
+    }
+
+    [Fact]
     public async Task Lag_hold_and_replay_respect_the_skipped_revisions()
     {
         await _node.SubscribeAsync();

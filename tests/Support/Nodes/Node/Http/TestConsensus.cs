@@ -254,6 +254,12 @@ internal sealed partial class TestConsensus(
 
     private Proposal Commit(ReadOnlyMemory<byte> transaction, Durability durability, ProposalOrigin? origin)
     {
+        var needed = EntryCodec.FormatOf(transaction.Span);
+        if (needed > Math.Max(EntryFormats.Floor, StateVersion))
+        {
+            return new Proposal.TooNew(needed, StateVersion);
+        }
+
         var pending = new PendingProposal(transaction, durability) { WorstCost = EntryCost.Unbounded };
         if (Room?.Admit([pending], isApplied: true) > 0 && pending.Rejection is { } refusal)
         {
