@@ -48,7 +48,7 @@ internal sealed class CheckedRows(bool lastWins) : IDisposable
     internal void Add(ImportedRow row)
     {
         // A key may have unpaired surrogates, which stand for bytes that are not UTF-8.
-        var writer = new BinaryWriter(_spool.ForWriting(), Encoding.UTF8, leaveOpen: true);
+        var writer = _spool.ForWriting();
         writer.Write(row.Line);
         WriteBytes(MemoryMarshal.AsBytes(row.Key.AsSpan()));
         WriteBytes(row.Value.Span);

@@ -32,12 +32,15 @@ internal sealed class ColumnProposal(string name)
 
     private readonly long[] _counts = new long[(int)CellKind.Any];
 
+    /// <summary>Whether the values have several kinds, apart from markers.</summary>
+    internal bool IsMixed => _counts.Count(static count => count > 0) > (CountOf(CellKind.Marker) > 0 ? 2 : 1);
+
     internal static bool IsMarker(string text) => text.Length < 16 && _markers.Contains(text.Trim());
 
     /// <summary>Whether markers are null in a column. Text that the user has declared keeps them.</summary>
     internal static bool TakesMarkers(Column column, CsvOptions options) =>
         column is { Type: ColumnType.Number or ColumnType.Boolean } or { Format: Column.TimeFormat }
-        || (column.Nullable && (options.Creates || column.Type is ColumnType.Any) && options.IsNumeric(column));
+        || (column is { Type: ColumnType.Text, Nullable: true } && options.IsNumeric(column));
 
     internal static CellKind KindOf(string text) =>
         IsMarker(text) ? CellKind.Marker
@@ -52,8 +55,8 @@ internal sealed class ColumnProposal(string name)
     internal bool IsMostly(CellKind kind) => 2 * CountOf(kind) > _counts.Sum() - CountOf(CellKind.Marker);
 
     /// <summary>
-    /// The kind that holds all values. A few odd ones among times don't make the column text, which would compare
-    /// wrongly. The check of the file names them instead.
+    /// The kind that holds all values. A few odd ones among numbers or times don't change the column's type, because
+    /// it would then compare wrongly. The check of the file names them instead.
     /// </summary>
     internal CellKind Kind()
     {
@@ -68,7 +71,7 @@ internal sealed class ColumnProposal(string name)
             [CellKind.Object or CellKind.Array] when CountOf(CellKind.Marker) > 0 => CellKind.Any,
             [var only] => only,
             [CellKind.Time, CellKind.Text] => IsMostly(CellKind.Time) ? CellKind.Time : CellKind.Text,
-            _ => CellKind.Any,
+            _ => IsMostly(CellKind.Number) ? CellKind.Number : CellKind.Any,
         };
     }
 

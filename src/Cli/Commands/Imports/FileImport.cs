@@ -20,8 +20,9 @@ internal sealed class FileImport(
 
     private bool Creates => options.Creates && plan.HasColumns && _existing is null;
 
-    // Only the whole file shows whether "NA" stands among numbers there.
-    private bool HasUntypedColumn => _existing?.Columns?.Any(static each => each.Type is ColumnType.Any) is true;
+    // Only the whole file shows whether "NA" stands among codes there. A second run must store the same as the first.
+    private bool MayHaveCodes =>
+        _existing?.Columns?.Any(static each => each is { Type: ColumnType.Text, Format: null, Nullable: true }) is true;
 
     /// <summary>Imports the rows that a program has exported. A null format is detected from the rows.</summary>
     internal async Task<int> ExportAsync(ImportFormat? format)
@@ -43,7 +44,7 @@ internal sealed class FileImport(
         }
 
         var (table, chosen) =
-            _existing is null || options.Creates || HasUntypedColumn
+            _existing is null || (options.Creates && MayHaveCodes)
                 ? await ReadAheadAsync(text => CsvProposal.ReadAsync(text, _existing, options, context.Cancellation))
                 : (_existing, options);
         return await ImportAsync(text => new CsvReader(text, table, chosen, MayLoseValuesAsync), table, null);
@@ -52,7 +53,7 @@ internal sealed class FileImport(
     private async Task<int> JsonAsync(Func<Stream, TableDefinition, IImportReader> readerOf)
     {
         var (table, proposal) = (_existing ?? new TableDefinition(), new JsonProposal(options));
-        if (Creates || (options.MakesKeys && HasUntypedColumn))
+        if (Creates)
         {
             table = await ReadAheadAsync(async text =>
             {
@@ -64,9 +65,8 @@ internal sealed class FileImport(
                     }
                 }
 
-                return _existing ?? proposal.Decide();
+                return proposal.Decide();
             });
-            options = options with { Numeric = proposal.Numeric };
         }
 
         return await ImportAsync(text => readerOf(text, table), table, proposal.WhyNoColumns);

@@ -139,8 +139,9 @@ internal sealed class ImportCommand
         using var source = new ImportSource(name, input);
         var options = _csvOptions.From(parsed);
         var format = parsed.GetValue(_format);
+        var hasOptions = _csvOptions.FirstIn(parsed.CommandResult) is not null;
         var isCsv = format is null
-            ? await source.IsCsvAsync(_csvOptions.FirstIn(parsed.CommandResult) is not null, context.Cancellation)
+            ? await source.IsCsvAsync(hasOptions, options.Encoding, context.Cancellation)
             : format is ImportFormat.Csv;
         if (!isCsv && _csvOptions.FirstIn(parsed.CommandResult, onlyForCsv: true) is { Name: var option })
         {

@@ -19,13 +19,14 @@ internal sealed partial class ImportSource(string name, Stream input) : IDisposa
 
     /// <summary>Decides between CSV and JSON, for a user who has stated no format.</summary>
     /// <param name="hasOptions">Whether an option was given that CSV takes, such as <c>--key</c>.</param>
+    /// <param name="stated">The encoding that <c>--encoding</c> names; null for UTF-8.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    internal async Task<bool> IsCsvAsync(bool hasOptions, CancellationToken cancellation)
+    internal async Task<bool> IsCsvAsync(bool hasOptions, Encoding? stated, CancellationToken cancellation)
     {
         var extension = Path.GetExtension(name).ToUpperInvariant();
         return extension is not (".JSON" or ".NDJSON" or ".JSONL")
             && (hasOptions || (extension is ".CSV" or ".TSV" && CanRewind))
-            && !NoCsv().IsMatch(await PeekAsync(cancellation));
+            && !NoCsv().IsMatch(await PeekAsync(stated ?? Encoding.UTF8, cancellation));
     }
 
     /// <summary>Copies a pipe, so that it can be read twice.</summary>
@@ -47,7 +48,7 @@ internal sealed partial class ImportSource(string name, Stream input) : IDisposa
             var buffer = new byte[64 << 10];
             while (await Stream.ReadAsync(buffer, context.Cancellation) is > 0 and var count)
             {
-                await copy.ForWriting().WriteAsync(buffer.AsMemory(0, count), context.Cancellation);
+                copy.ForWriting().Write(buffer, 0, count);
             }
 
             copy.Stream.Position = 0;
@@ -57,8 +58,8 @@ internal sealed partial class ImportSource(string name, Stream input) : IDisposa
 
     public void Dispose() => _copy?.Dispose();
 
-    /// <summary>Returns the first characters without consuming them. Only those of ASCII are decoded.</summary>
-    private async Task<string> PeekAsync(CancellationToken cancellation)
+    /// <summary>Returns the first characters without consuming them.</summary>
+    private async Task<string> PeekAsync(Encoding encoding, CancellationToken cancellation)
     {
         var (start, whole) = await Utf8Text.PeekAsync(Stream, StartBytes, cancellation);
         if (CanRewind)
@@ -70,9 +71,9 @@ internal sealed partial class ImportSource(string name, Stream input) : IDisposa
             Stream = whole;
         }
 
-        // Without its zeros, ASCII is the same in every encoding that --encoding may name.
-        using var text = TextFile.Open(new MemoryStream(start), Encoding.Latin1);
-        return (await text.ReadToEndAsync(cancellation)).Replace("\0", "", StringComparison.Ordinal);
+        // The start may end within a character, so this form of the encoding does not throw.
+        using var text = TextFile.Open(new MemoryStream(start), Encoding.GetEncoding(encoding.CodePage));
+        return await text.ReadToEndAsync(cancellation);
     }
 
     /// <summary>Matches the start of JSON, a script, Markdown or HTML, but no headings such as [id],[name].</summary>

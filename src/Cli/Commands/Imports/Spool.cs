@@ -1,3 +1,4 @@
+using System.Text;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
@@ -7,10 +8,12 @@ internal sealed class Spool : IDisposable
 {
     private const int MaxInMemory = 16 << 20;
 
+    private BinaryWriter? _writer;
+
     internal Stream Stream { get; private set; } = new MemoryStream();
 
-    /// <summary>Returns the stream to append to, which changes once the bytes outgrow the memory.</summary>
-    internal Stream ForWriting()
+    /// <summary>Returns the writer that appends, which changes once the bytes outgrow the memory.</summary>
+    internal BinaryWriter ForWriting()
     {
         if (Stream is MemoryStream { Length: > MaxInMemory } memory)
         {
@@ -20,9 +23,10 @@ internal sealed class Spool : IDisposable
             // The open file stays readable, and nothing is left even if this process is killed.
             DirectoryEntries.Delete(path);
             memory.WriteTo(Stream);
+            _writer = null;
         }
 
-        return Stream;
+        return _writer ??= new BinaryWriter(Stream, Encoding.UTF8, leaveOpen: true);
     }
 
     public void Dispose() => Stream.Dispose();

@@ -11,11 +11,14 @@ const doubtful = new RegExp(
   'iu',
 );
 
-function cell(plain, marksText = false) {
-  const isGuarded = /^[' ]*[=+\-@\t\r\n]/.test(plain);
-  const text = isGuarded ? `'${plain}` : plain;
-  const isQuoted = (!isGuarded && (marksText || text.startsWith("'"))) || /^$|^\s|\s$|[,;\t|"\r\n]/.test(text);
-  return isQuoted ? `"${text.replaceAll('"', '""')}"` : text;
+function quoted(text, isForced = false) {
+  return isForced || /^$|^\s|\s$|[,;\t|"\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+}
+
+function cell(text, marksText = false) {
+  const rest = text.replace(/^[' ]+/, '');
+  const isGuarded = /^[=+\-@\t\r\n]/.test(rest) || (/^[{["]/.test(rest) && treeOrNull(rest));
+  return isGuarded ? quoted(`'${text}`) : quoted(text, marksText || text.startsWith("'"));
 }
 
 function cellOf(column, node) {
@@ -24,7 +27,7 @@ function cellOf(column, node) {
   }
   const isPlain = node.type === 'string' && (column.type === 'string' || !treeOrNull(node.string));
   const marksText = isPlain && !column.format && (column.type === 'any' || doubtful.test(node.string));
-  return node.type === 'number' ? node.text : cell(isPlain ? node.string : node.text, marksText);
+  return isPlain ? cell(node.string, marksText) : quoted(node.text);
 }
 
 /**
@@ -36,7 +39,7 @@ function cellOf(column, node) {
 export async function download(asked, columns, signal, progress) {
   const names = columns?.map(column => column.name) ?? ['value'];
   const keyName = name => (names.includes(name) ? keyName(`_${name}`) : name);
-  const cellsOf = ({ node }) => columns?.map(each => cellOf(each, node.members.get(each.name))) ?? [cell(node.text)];
+  const cellsOf = ({ node }) => columns?.map(each => cellOf(each, node.members.get(each.name))) ?? [quoted(node.text)];
   const keyOf = ({ key }) => cell(key, key === keyName('key') || (/^\p{L}/u.test(key) && doubtful.test(key)));
   // Without the byte-order mark, a spreadsheet guesses another encoding.
   const parts = [`\ufeff${[keyName('key'), ...names].map(name => cell(name))}\n`];

@@ -1,10 +1,12 @@
 using System.Text;
+using System.Text.Json;
 
 namespace RaftCluster.Cli;
 
 /// <summary>The text before which an export puts an apostrophe, so that a spreadsheet leaves it alone.</summary>
 internal enum CsvGuard
 {
+    /// <summary>Formulas, and text that an import would take for JSON, which has quotes too.</summary>
     Formulas,
 
     /// <summary>Also text that may become a number, a date, a truth value or an error.</summary>
@@ -75,6 +77,8 @@ internal static class CsvCell
         text.AsSpan().TrimStart("' ") switch
         {
             ['=' or '+' or '-' or '@' or '\t' or '\r' or '\n', ..] => guard is not CsvGuard.None,
+            ['{' or '[' or '"', ..] json when CsvValues.KindOf(json.ToString()) is not JsonTokenType.None => guard
+                is not CsvGuard.None,
             var rest => guard is CsvGuard.All
                 && (rest is ['#', ..] || bool.TryParse(rest, out _) || text.Any(char.IsDigit)),
         };

@@ -4,9 +4,16 @@ using nietras.SeparatedValues;
 
 namespace RaftCluster.Cli;
 
+/// <summary>What a cell had around its text. Only an export has guards.</summary>
+internal enum CsvMark
+{
+    None,
+    Quotes,
+    Guard,
+}
+
 /// <summary>The cells of a row, one for each heading, or why they can't be read.</summary>
-/// <remarks>In an export, a guarded cell counts as quoted.</remarks>
-internal readonly record struct CsvRecord(long Line, string?[] Cells, bool[] IsQuoted, string? Error = null);
+internal readonly record struct CsvRecord(long Line, string?[] Cells, CsvMark[] Marks, string? Error = null);
 
 /// <summary>Reads the records of a CSV file as text, and rejects those that may not be rows.</summary>
 internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOptions options)
@@ -93,7 +100,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
                 yield return held;
             }
 
-            if (looksForTotal && IsTotal(label ?? "") && !IsExported(record.IsQuoted) && record.Cells.Any(IsNumeric))
+            if (looksForTotal && IsTotal(label ?? "") && !IsExported(record.Marks) && record.Cells.Any(IsNumeric))
             {
                 (total, looksForTotal) = (record, false);
                 continue;
@@ -113,7 +120,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
 
     internal static bool IsTotal(string label) => Total().IsMatch(label);
 
-    private bool IsExported(bool[] isQuoted) => IsExport && isQuoted is [true, ..];
+    private bool IsExported(CsvMark[] marks) => IsExport && marks is [not CsvMark.None, ..];
 
     private static bool IsNumeric(string? cell) => cell is not null && CsvNumbers.LooksNumeric(cell.Trim());
 
@@ -125,7 +132,7 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
         }
 
         CheckQuotes(row);
-        var (cells, isQuoted) = (new string?[_head.Cells.Length], new bool[_head.Cells.Length]);
+        var (cells, marks) = (new string?[_head.Cells.Length], new CsvMark[_head.Cells.Length]);
         var error = row.ColCount < _head.Width ? $"it has {row.ColCount} of {cells.Length} cells: {LeaveOut}" : null;
         for (var at = 0; at < row.ColCount; at++)
         {
@@ -148,20 +155,24 @@ internal sealed partial class CsvFile(Stream fromHeader, CsvHeader header, CsvOp
             {
                 var cell = CsvCell.Unguard(text, _guard);
                 cells[at] = options.Nulls.Contains(raw) || options.Nulls.Contains(text) || IsNull(raw) ? null : cell;
-                isQuoted[at] = (IsExport || raw.StartsWith('"')) && cell.Length < raw.Length;
-                if (IsExport && options.Guard is null && !isQuoted[at] && CsvCell.Unguard(raw, CsvGuard.All) != raw)
+                marks[at] =
+                    IsExport && cell.Length < text.Length ? CsvMark.Guard
+                    : (IsExport || raw.StartsWith('"')) && cell.Length < raw.Length ? CsvMark.Quotes
+                    : CsvMark.None;
+                var isBare = IsExport && marks[at] is CsvMark.None;
+                if (isBare && options.Guard is null && CsvCell.Unguard(raw, CsvGuard.All) != raw)
                 {
                     error ??= $"it has {Show(raw)}: --guard all removes the apostrophe, and --guard formulas keeps it";
                 }
             }
         }
 
-        if (options.HeaderLine is null && RepeatsHeader(cells) && !IsExported(isQuoted))
+        if (options.HeaderLine is null && RepeatsHeader(cells) && !IsExported(marks))
         {
             error ??= $"it repeats the header: {RowOrNot}";
         }
 
-        return new CsvRecord(line, cells, isQuoted, error);
+        return new CsvRecord(line, cells, marks, error);
     }
 
     private bool RepeatsHeader(string?[] cells)

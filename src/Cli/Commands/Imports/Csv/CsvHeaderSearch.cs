@@ -97,6 +97,11 @@ internal sealed partial class CsvHeaderSearch
         return doubt is null ? header : throw new InvalidDataException(doubt);
     }
 
+    /// <summary>Says that the likeliest header may be a row, and what to do.</summary>
+    internal static string AsRow(CsvLine line, string why = "") =>
+        $"line {line.Number}, {CsvFile.Show(line.Text)}, looks like a row{why}: specify --header-line 0 if the file "
+        + $"has no header, or --header-line {line.Number} if this is it";
+
     /// <summary>Returns the likeliest header, and what speaks against it.</summary>
     private (CsvLine Line, string? Doubt) Choose(string[]? columns, CsvOptions options)
     {
@@ -150,13 +155,7 @@ internal sealed partial class CsvHeaderSearch
             return (first, Either(title, first));
         }
 
-        return (titles > 0 || !HasKey(first)) && LooksLikeRow(lines)
-            ? (
-                first,
-                $"line {first.Number}, {CsvFile.Show(first.Text)}, looks like a row: specify --header-line 0 if the "
-                    + $"file has no header, or --header-line {first.Number} if this is it"
-            )
-            : (first, null);
+        return (first, (titles > 0 || !HasKey(first)) && LooksLikeRow(lines) ? AsRow(first) : null);
     }
 
     // In a table of two columns, a line with one cell may also be a header that lacks a heading.
@@ -183,7 +182,7 @@ internal sealed partial class CsvHeaderSearch
         var (line, below) = (lines[0], lines[1..]);
         static bool IsDate(string cell) => Date().IsMatch(cell) || Year().IsMatch(cell);
         bool IsValue(int at, string cell) =>
-            (cell.Length > 0 && below.Exists(row => row.CellAt(at) == cell && row.Text != line.Text))
+            (cell.Length > 0 && below.Exists(row => ShapeOf(row.CellAt(at)) == ShapeOf(cell) && row.Text != line.Text))
             || (cell.Length > 0 && ColumnProposal.IsMarker(cell) && HasNumbers(below, at))
             || (IsDate(cell) && below is [var next, ..] && IsDate(next.CellAt(at)))
             || Address().IsMatch(cell);
@@ -192,6 +191,13 @@ internal sealed partial class CsvHeaderSearch
         return (HasAmount(line) || line.Cells.Index().Any(each => IsValue(each.Index, each.Item)))
             && Headings(lines) < (line.Cells.Any(cell => IsDate(cell) || CsvNumbers.LooksNumeric(cell)) ? 2 : 1);
     }
+
+    /// <summary>What values such as A-17 and A-203, or true and false, have in common.</summary>
+    private static string ShapeOf(string cell) =>
+        CsvNumbers.LooksNumeric(cell) ? cell
+        : bool.TryParse(cell, out _) ? bool.TrueString
+        : Guid.TryParse(cell, out _) ? Guid.Empty.ToString()
+        : Digits().Replace(cell, "0");
 
     /// <summary>Counts the first line's words that stand above a column of numbers, as headings and units do.</summary>
     private static int Headings(List<CsvLine> lines)
@@ -226,6 +232,9 @@ internal sealed partial class CsvHeaderSearch
 
     [GeneratedRegex(@"^[0-9]{1,4}[-/.][0-9]{1,2}[-/.][0-9]{1,4}")]
     private static partial Regex Date();
+
+    [GeneratedRegex("[0-9]+")]
+    private static partial Regex Digits();
 
     [GeneratedRegex(@"^[\w.+-]+@[\w-]+\.[\w.-]+\z|^https?_//")]
     private static partial Regex Address();

@@ -43,7 +43,7 @@ internal sealed record CsvOptions
     internal TimeZoneInfo? Zone { get; init; }
     internal DateOrder? DateOrder { get; init; }
 
-    /// <summary>The file's columns that have mostly numbers, whatever their type.</summary>
+    /// <summary>The columns in which <c>--create</c> has found mostly numbers, whatever their type.</summary>
     internal string[] Numeric { get; init; } = [];
 
     internal bool IsNumeric(Column column) => CsvHeader.IndexOf(Numeric, column.Name) >= 0;

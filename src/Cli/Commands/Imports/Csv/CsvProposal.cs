@@ -15,6 +15,9 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
     private readonly ColumnProposal _column = new(name);
     private (long Line, string Text)? _firstNumber;
 
+    // The first line that has the column's heading as its cell.
+    private long? _headingRepeatedAt;
+
     // The decimal mark of the first number that fits only one.
     private DecimalMark? _mark;
     private long _withMarks;
@@ -22,7 +25,7 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
     private bool _hasAmount;
     private bool _hasCode;
     private bool _hasLooseNumber;
-    private bool _hasOddNumber;
+    private bool _hasBareText;
     private bool _hasQuotedJson;
     private bool _hasExportedText;
     private bool _allAreExportedText = true;
@@ -69,7 +72,8 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
             {
                 rows++;
                 quotesAll =
-                    quotesAll && record.Cells.Index().All(cell => cell.Item is null || record.IsQuoted[cell.Index]);
+                    quotesAll
+                    && record.Cells.Zip(record.Marks).All(static cell => cell is not (not null, CsvMark.None));
                 found.ForEach(each => each.Proposal.Add(record, file.IsExport));
             }
         }
@@ -81,6 +85,17 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
         if (existing is not null)
         {
             return (existing, options);
+        }
+
+        // The search for the header has seen only the first lines. Neither a key's name nor numbers confirm it here.
+        if (
+            options is { HeaderLine: null, Columns: [] } and ({ Generated: not null } or { Key: ['#', ..] })
+            && !found.Exists(static each => each.Proposal._column.IsMostly(CellKind.Number))
+            && found.Min(static each => each.Proposal._headingRepeatedAt) is { } repeated
+        )
+        {
+            var why = $", because one of its cells recurs on line {repeated}";
+            throw new InvalidDataException(CsvHeaderSearch.AsRow(header.Line, why));
         }
 
         var decided = (
@@ -126,7 +141,8 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
 
     private void Add(CsvRecord record, bool isExport)
     {
-        var isText = isExport && record.IsQuoted[place];
+        var (isQuoted, isGuarded) = (record.Marks[place] is CsvMark.Quotes, record.Marks[place] is CsvMark.Guard);
+        var isText = isGuarded || (isExport && isQuoted);
         if (record.Cells[place]?.Trim() is not { } cell || (cell.Length == 0 && !isText))
         {
             return;
@@ -135,23 +151,25 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
         // JSON and 1,234 have quotes in every file. Such a number is text only if the column's other cells are too.
         var kind = KindOf(cell, options.Zone is not null);
         _allAreExportedText &= isText;
-        if (isText && kind is not (CellKind.Object or CellKind.Array) && !cell.Contains(header.Line.Separator))
+        var needsQuotes = kind is CellKind.Object or CellKind.Array || cell.Contains(header.Line.Separator);
+        if (isGuarded || (isText && !needsQuotes))
         {
             (kind, _hasExportedText) = (CellKind.Text, true);
         }
 
         _hasValue = true;
         _column.Add(kind);
+        _headingRepeatedAt ??= cell == header.Line.Cells[place] ? record.Line : null;
         if (kind is CellKind.Number)
         {
             AddNumber(cell, record);
         }
         else if (kind is not CellKind.Marker)
         {
-            _hasOddNumber = _hasOddNumber || OddNumber().IsMatch(cell);
+            _hasBareText |= !isText && kind is CellKind.Text or CellKind.Time;
 
             // An export quotes text that looks like JSON only in a column of the type any.
-            _hasQuotedJson |= !options.MakesKeys && cell is ['"', ..] && QuotedJson().IsMatch(cell);
+            _hasQuotedJson |= !options.MakesKeys && !isGuarded && cell is ['"', ..] && QuotedJson().IsMatch(cell);
         }
     }
 
@@ -164,7 +182,7 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
             || (isInteger && cell is ['+', ..] && cell.Length > 7);
         _hasLooseNumber = _hasLooseNumber || !CsvNumbers.IsJson(cell);
         _allHavePlus &= isInteger && cell[0] == '+';
-        _allAreQuotedCodes &= isInteger && record.IsQuoted[place] && cell.Length == first.Length;
+        _allAreQuotedCodes &= isInteger && record.Marks[place] is not CsvMark.None && cell.Length == first.Length;
         _allAreSerialDates = _allAreSerialDates && SerialDate().IsMatch(cell);
         if (isInteger)
         {
@@ -184,22 +202,17 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
         var isQuotedCode = _allAreQuotedCodes && !quotesAll && _firstNumber?.Text.Length >= MinCodeLength;
         var isCode = _hasCode || isQuotedCode || (_firstNumber is not null && (_allHavePlus || _allAreExportedText));
         var isKey = header.Keys.Contains(place);
-        var hasText = _column.CountOf(CellKind.Text) + _column.CountOf(CellKind.Time) > 0;
-        var hasScalar = _column.CountOf(CellKind.Number) + _column.CountOf(CellKind.Boolean) > 0;
         var kind = _column.Kind() switch
         {
             _ when _hasQuotedJson => CellKind.Any,
             _ when isCode || !_hasValue => CellKind.Text,
-            CellKind.Any when _hasExportedText && !_hasLooseNumber && hasScalar => CellKind.Any,
 
-            // Words stay beside the numbers. But a filter would miss "about 5", so the check of the file names it.
-            CellKind.Any when _column.IsMostly(CellKind.Number) => (_hasLooseNumber, isKey) switch
-            {
-                (true, true) => CellKind.Text,
-                (false, _) when isKey || !_hasOddNumber => CellKind.Any,
-                _ => CellKind.Number,
-            },
-            CellKind.Any when hasText || _hasLooseNumber => CellKind.Text,
+            // An export marks all text in a column of the type any.
+            CellKind.Number when _hasExportedText && !_hasBareText && !_hasLooseNumber => CellKind.Any,
+
+            // Keys such as 7 and C7 are codes. In another column, the check of the file names the first word.
+            CellKind.Number when isKey && _column.IsMixed => CellKind.Text,
+            CellKind.Any when _hasBareText || _hasLooseNumber => CellKind.Text,
             var other => other,
         };
 
@@ -241,9 +254,6 @@ internal sealed partial class CsvProposal(int place, string name, CsvHeader head
         // Between other separators, 2,5 is as likely a list.
         return mark is DecimalMark.Point || header.Line.Separator == ';' ? mark : null;
     }
-
-    [GeneratedRegex(@"\d|^[+-]?(?i:inf|infinity|∞)\z", RegexOptions.CultureInvariant)]
-    private static partial Regex OddNumber();
 
     [GeneratedRegex("""^"(true|false|null|-?[0-9][0-9.eE+-]*|\[.*\]|\{.*\}|\\".*")"\z""")]
     private static partial Regex QuotedJson();

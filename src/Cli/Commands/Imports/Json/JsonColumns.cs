@@ -47,8 +47,8 @@ internal sealed class JsonColumns(TableDefinition table)
             (_, ColumnType.Any) or (JsonValueKind.True or JsonValueKind.False, ColumnType.Boolean) => null,
             (JsonValueKind.String, ColumnType.Text) or (JsonValueKind.Number, ColumnType.Number) => null,
             (JsonValueKind.Object, ColumnType.Object) or (JsonValueKind.Array, ColumnType.Array) => null,
-            _ =>
-                $"is not of the column's type {WireWords.Of(column.Type)}: correct it, or use a column of the type any",
+            _ => $"is not of the column's type {WireWords.Of(column.Type)}: correct it, or use a column of the type "
+                + $"any, which --create makes with --column {CsvFile.Show(name + ":any")}",
         };
         return why is null ? null : $"{CsvFile.Show(name)} has {CsvFile.Show(value.GetRawText())}, which {why}";
     }

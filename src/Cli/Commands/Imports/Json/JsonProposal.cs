@@ -5,8 +5,7 @@ using RaftCluster.Shared;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// For <c>--create</c>: finds the columns of a JSON file. A field with values of several kinds gets the type
-/// <c>any</c>, and one that is ever null or missing is nullable.
+/// For <c>--create</c>: finds the columns of a JSON file. A field that is ever null or missing is nullable.
 /// </summary>
 internal sealed class JsonProposal(CsvOptions options)
 {
@@ -17,8 +16,6 @@ internal sealed class JsonProposal(CsvOptions options)
 
     /// <summary>Why the table gets no columns, so that it takes any object; null if it gets them.</summary>
     internal string? WhyNoColumns { get; private set; }
-
-    internal string[] Numeric => [.. from each in _fields where each.Value.IsNumeric select each.Key];
 
     internal void Add(ImportedRow row)
     {
@@ -90,8 +87,6 @@ internal sealed class JsonProposal(CsvOptions options)
         /// <summary>The number of rows that have the field.</summary>
         internal long Rows { get; private set; }
 
-        internal bool IsNumeric => _column.IsMostly(CellKind.Number);
-
         internal void Add(JsonElement value)
         {
             Rows++;
@@ -112,9 +107,14 @@ internal sealed class JsonProposal(CsvOptions options)
 
         internal Column ColumnOf(long rows)
         {
-            var kind = _column.Kind();
-            var isText = isExport && kind is CellKind.Time && _column.CountOf(CellKind.Text) > 0;
-            return _column.ColumnOf(isText ? CellKind.Text : kind, rows);
+            // The odd values of an export are no mistakes: its table has held them.
+            var kind = _column.Kind() switch
+            {
+                CellKind.Time when isExport && _column.IsMixed => CellKind.Text,
+                CellKind.Number when isExport && _column.IsMixed => CellKind.Any,
+                var other => other,
+            };
+            return _column.ColumnOf(kind, rows);
         }
 
         private CellKind KindOf(string text) =>
