@@ -87,6 +87,7 @@ internal static class Raftctl
             PutCommand.Create(terminal, globals),
             DeleteCommand.Create(terminal, globals),
             ListCommand.Create(terminal, globals),
+            HistoryCommand.Create(terminal, globals),
             ImportCommand.Create(terminal, globals),
             ExportCommand.Create(terminal, globals),
             WatchCommand.Create(terminal, globals),

@@ -9,12 +9,12 @@ namespace RaftCluster.Cli;
 internal static class Listing
 {
     /// <summary>The default number of rows on a terminal.</summary>
-    private const int Screenful = 100;
+    internal const int Screenful = 100;
 
     /// <summary>The maximum displayed length of a key. A kv key could fill thousands of lines.</summary>
     private const int MaxKeyLength = 256;
 
-    private const int MaxPreviewLength = 60;
+    internal const int MaxPreviewLength = 60;
 
     /// <summary>The number of characters to buffer before printing.</summary>
     private const int BufferChars = 32 << 10;
@@ -150,8 +150,8 @@ internal static class Listing
         ];
         if (!showsColumns)
         {
-            columns.Add((">revision", at => Numbers.Format(rows[at].Row.Revision)));
-            columns.Add((">version", at => Numbers.Format(rows[at].Row.Version)));
+            columns.Add((">revision", at => rows[at].Row.IsFolder ? "" : Numbers.Format(rows[at].Row.Revision)));
+            columns.Add((">version", at => rows[at].Row.IsFolder ? "" : Numbers.Format(rows[at].Row.Version)));
         }
 
         if (rows.Exists(static each => RowText.Expiry(each.Row).Length > 0))
@@ -180,16 +180,17 @@ internal static class Listing
 
         if (more)
         {
+            var counting = query.Separator is null ? ", --count counts them" : "";
             await context.Terminal.Error.WriteLineAsync(
-                $"Showing the first {Screenful} rows; --limit shows more, --count counts them."
+                $"Showing the first {Screenful} rows; --limit shows more{counting}."
             );
         }
 
         return ExitCodes.Ok;
 
         OrderedDictionary<string, (string Text, bool IsNumber)> CellsOf(Row row) =>
-            showsColumns ? ColumnCells.Of(row, MaxPreviewLength)
-            : query.KeysOnly ? []
+            query.KeysOnly || row.IsFolder ? []
+            : showsColumns ? ColumnCells.Of(row, MaxPreviewLength)
             : new() { ["value"] = (RowText.Preview(row.Value, MaxPreviewLength, asJson), false) };
     }
 }

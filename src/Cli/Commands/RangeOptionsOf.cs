@@ -20,6 +20,11 @@ internal sealed class RangeOptionsOf
         Description = "The end key of the range (exclusive).",
         HelpName = "key",
     };
+    private readonly Option<string?> _separator = new("--separator")
+    {
+        Description = "Lists one level: keys that have this text after the prefix are shown as folders, each once.",
+        HelpName = "text",
+    };
     private readonly Option<long?> _limit = new("--limit")
     {
         Description = "The maximum number of rows to list.",
@@ -29,10 +34,10 @@ internal sealed class RangeOptionsOf
     private readonly Option<bool> _count = new("--count") { Description = "Prints only the number of rows." };
     private readonly Option<bool> _descending = new("--desc") { Description = "Lists the rows in reverse order." };
 
-    /// <summary>Adds the options to a command. One that needs values gets neither --keys nor --count.</summary>
+    /// <summary>Adds the options to a command. One that needs values gets no --keys, --count or --separator.</summary>
     internal RangeOptionsOf(Command command, bool needsValues = false)
     {
-        Option[] withoutValues = needsValues ? [] : [_keys, _count];
+        Option[] withoutValues = needsValues ? [] : [_keys, _count, _separator];
         foreach (var option in (Option[])[_prefix, _start, _end, _limit, .. withoutValues, _descending])
         {
             command.Add(option);
@@ -55,6 +60,7 @@ internal sealed class RangeOptionsOf
             Prefix = parsed.GetValue(_prefix),
             Start = parsed.GetValue(_start),
             End = parsed.GetValue(_end),
+            Separator = parsed.GetValue(_separator),
             Limit = parsed.GetValue(_limit),
             KeysOnly = parsed.GetValue(_keys),
             Descending = parsed.GetValue(_descending),

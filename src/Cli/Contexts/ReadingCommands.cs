@@ -10,7 +10,7 @@ internal static class ReadingCommands
     internal static bool Contains(string path) =>
         path.Split(' ') switch
         {
-            [.., "get" or "list" or "show" or "status" or "verify"] => true,
+            [.., "get" or "list" or "history" or "show" or "status" or "verify"] => true,
             ["watch" or "export" or "whoami" or "doctor" or "top" or "bundle"] => true,
             ["table", "copies" or "placement" or "holders"] or ["elect", "leader" or "watch"] => true,
             ["backup", "save"] or ["index", "duplicates"] or ["node", "can-stop"] or ["token", "usage"] => true,

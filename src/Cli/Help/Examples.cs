@@ -43,7 +43,13 @@ internal static class Examples
             "raftctl put seen/n1 up --ttl 30s",
         ],
         ["delete"] = ["raftctl delete config/web", "raftctl delete --prefix config/"],
-        ["list"] = ["raftctl list --prefix config/", "raftctl list --start a --end b --limit 100 --json"],
+        ["list"] =
+        [
+            "raftctl list --prefix config/",
+            "raftctl list --prefix config/ --separator /",
+            "raftctl list --start a --end b --limit 100 --json",
+        ],
+        ["history"] = ["raftctl history config/web", "raftctl history config/web --limit 5 --json"],
         ["import"] =
         [
             "raftctl import users.json --table users --key id --create",
@@ -132,6 +138,7 @@ internal static class Examples
             "raftctl row list users --where name:eq:Ada --where logins:ge:1",
         ],
         ["row get"] = ["raftctl row get users ada"],
+        ["row history"] = ["raftctl row history users ada"],
         ["row put"] = ["raftctl row put users ada '{\"name\":\"Ada\"}'"],
         ["row patch"] = ["raftctl row patch users ada '{\"logins\":2}'"],
         ["row add"] = ["raftctl row add items tea stock -1"],

@@ -18,6 +18,7 @@ internal static class Overview
                 ("put", "Write a value"),
                 ("delete", "Remove a key, or all keys with a prefix"),
                 ("list", "List keys and their values"),
+                ("history", "List the versions of a key, with their times"),
                 ("add", "Add to a number"),
                 ("append", "Add text to the end of a value"),
                 ("txn", "Run several operations as one transaction"),

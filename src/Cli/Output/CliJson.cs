@@ -29,7 +29,21 @@ internal sealed record RowLine(
     SourceLine? Source = null,
     long? Lease = null,
     byte[]? Key64 = null,
-    long? TtlMs = null
+    long? TtlMs = null,
+    bool? Folder = null
+);
+
+/// <summary>One change of a row. <c>Value</c> is text in <c>kv</c>, and otherwise the row.</summary>
+internal sealed record HistoryLine(
+    long Revision,
+    string? At,
+    string Op,
+    bool? Expired,
+    long? Version,
+    JsonElement? Value,
+    byte[]? Value64,
+    string? ContentType,
+    long? Lease
 );
 
 /// <summary>The node that served a read, and how fresh its replica was.</summary>
@@ -47,7 +61,8 @@ internal sealed record JsonRowLine(
     SourceLine? Source = null,
     string? Context = null,
     int? Conflicts = null,
-    long? TtlMs = null
+    long? TtlMs = null,
+    bool? Folder = null
 );
 
 /// <summary>
@@ -214,6 +229,7 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 )]
 [JsonSerializable(typeof(FailureLine))]
 [JsonSerializable(typeof(RowLine))]
+[JsonSerializable(typeof(HistoryLine))]
 [JsonSerializable(typeof(PutLine))]
 [JsonSerializable(typeof(DeleteLine))]
 [JsonSerializable(typeof(JsonRowLine))]

@@ -10,6 +10,7 @@ internal static class RowText
     /// <summary>A row as a JSON line: its value as text when it is UTF-8, else as base64.</summary>
     internal static RowLine Line(Row row, bool withValue, Source? source = null)
     {
+        withValue &= !row.IsFolder;
         var hasTextValue = withValue && Utf8.IsValid(row.Value.Span);
         // HasBytes means that the key has bytes that are not UTF-8. Such a key is also given as base64.
         var hasTextKey = !KeyText.HasBytes(row.Key);
@@ -27,7 +28,8 @@ internal static class RowText
                 : new SourceLine(source.Node, source.Leader, source.Revision, source.Staleness?.TotalMilliseconds),
             row.Lease,
             Key64: hasTextKey ? null : KeyText.ToBytes(row.Key),
-            (long?)row.TimeLeft?.TotalMilliseconds
+            (long?)row.TimeLeft?.TotalMilliseconds,
+            Folder: row.IsFolder ? true : null
         );
     }
 
@@ -42,7 +44,7 @@ internal static class RowText
         new(
             row.Key,
             Found: true,
-            withValue ? Parsed(row.Value) : null,
+            withValue && !row.IsFolder ? Parsed(row.Value) : null,
             row.Revision,
             row.Created,
             row.Version,
@@ -52,7 +54,8 @@ internal static class RowText
                 : new SourceLine(source.Node, source.Leader, source.Revision, source.Staleness?.TotalMilliseconds),
             row.Context,
             row.Conflicts > 0 ? row.Conflicts : null,
-            (long?)row.TimeLeft?.TotalMilliseconds
+            (long?)row.TimeLeft?.TotalMilliseconds,
+            Folder: row.IsFolder ? true : null
         );
 
     /// <summary>Formats a row's expiry, such as <c>in 42s, with lease 17</c>; empty if it has none.</summary>

@@ -22,6 +22,7 @@ internal static class RowCommand
             Insert(terminal, globals),
             DeleteCommand.Create(terminal, globals, TableName()),
             List(terminal, globals),
+            HistoryCommand.Create(terminal, globals, TableName()),
         };
 
     private static Command Get(Terminal terminal, GlobalOptions globals)
@@ -215,6 +216,13 @@ internal static class RowCommand
                         if (context.Json || shared.Range.Counts(context.Parsed))
                         {
                             throw new ArgumentException("--csv can't be used with --json or --count.");
+                        }
+
+                        if (shared.QueryOf(context.Parsed).Separator is not null)
+                        {
+                            throw new ArgumentException(
+                                "--csv can't be used with --separator: a folder has no columns."
+                            );
                         }
 
                         var plan = shared.PlanOf(context.Parsed, rows.Name, ExportFormat.Csv) with { IsListing = true };
