@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Json;
 

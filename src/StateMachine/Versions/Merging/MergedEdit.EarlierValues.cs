@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Text;
+using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 

@@ -3,6 +3,7 @@ using System.Buffers.Text;
 using System.IO.Hashing;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 

@@ -1,3 +1,5 @@
+using RaftCluster.StateMachine.Json;
+
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>

@@ -2,9 +2,8 @@ using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
-using RaftCluster.StateMachine.Json;
 
-namespace RaftCluster.StateMachine.Versions.Merging;
+namespace RaftCluster.StateMachine.Json;
 
 /// <summary>
 /// A canonical text for a JSON value, which is the same for all its spellings. Libraries differ in how they write
