@@ -131,19 +131,22 @@ internal sealed class RangeScan(RangeQuery query)
             }
             else if (_cursor.MatchesAll)
             {
-                var rest = _cursor.Index?.Entries ?? _query.Range;
-                long step;
-                do
+                foreach (var range in _cursor.Index?.Ranges ?? [_query.Range])
                 {
-                    // The read has used up its time on this thread.
-                    if (pace.IsLate)
+                    var rest = range;
+                    long step;
+                    do
                     {
-                        await pace.YieldAsync(request.Aborted);
-                    }
+                        // The read has used up its time on this thread.
+                        if (pace.IsLate)
+                        {
+                            await pace.YieldAsync(request.Aborted);
+                        }
 
-                    step = view.Count(_cursor.Index?.Table ?? _query.Table, ref rest, revision, RowsPerStep);
-                    _cursor.Scanned = count += step;
-                } while (step == RowsPerStep);
+                        step = view.Count(_cursor.Index?.Table ?? _query.Table, ref rest, revision, RowsPerStep);
+                        _cursor.Scanned = count += step;
+                    } while (step == RowsPerStep);
+                }
             }
             else
             {
