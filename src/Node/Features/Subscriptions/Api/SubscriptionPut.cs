@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Subscriptions;
@@ -16,7 +17,10 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed class SubscriptionPut(string name, SubscriptionInput input) : SubscriptionWrite(name)
 {
     protected override byte MinFormat =>
-        input.Definition.On.Contains(ChangeOperation.Expire) ? EntryFormats.RecordedExpiries : (byte)0;
+        input.Definition.On.Contains(ChangeOperation.Expire) ? EntryFormats.RecordedExpiries
+        : input.Definition.Where.Any(static text => Where.Parse(text)!.Comparison.IsColumnOnly())
+            ? EntryFormats.ColumnOperators
+        : (byte)0;
 
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         SubscriptionChecks.Authorize(caller, input.Definition);
