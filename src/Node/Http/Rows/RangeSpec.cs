@@ -165,11 +165,12 @@ internal static class RangeSpec
                 InQuery(
                     "where",
                     ArrayOf(Text.Examples("age:gt:30")).AtMost(RangeParameters.MaxFilters),
-                    "A filter on a column, column:op:value, op being eq, ne, lt, le, gt or ge; may be "
-                        + "repeated, and all must hold. The column decides what the value is: text for a string "
-                        + "column, and JSON for others. In any column, null means null and text in double quotes "
-                        + "is a string. Where any type is allowed, a value that is not JSON counts as text. Dots "
-                        + "in the name select nested fields."
+                    "A filter on a column, column:op:value, op being eq, ne, lt, le, gt, ge, in, prefix or "
+                        + "contains; may be repeated, and all must hold. The column decides what the value is: "
+                        + "text for a string column, and JSON for others. In any column, null means null and text in "
+                        + "double quotes is a string. Where any type is allowed, a value that is not JSON counts "
+                        + "as text. Dots in the name select nested fields. The value of in is a JSON array, that of "
+                        + "prefix is text, and that of contains is an element of an array."
                 ),
                 .. _selection,
                 CommonSpec.Revision,

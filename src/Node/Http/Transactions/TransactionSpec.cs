@@ -37,7 +37,8 @@ internal static class TransactionSpec
                 "Checks one property of one row: revision, version, created (0 without a row), exists, value or "
                     + "value64, or a column, which is compared with value. In kv, text is compared bytewise, "
                     + "and a JSON number numerically (0 without a "
-                    + "row). In a table with columns, value without column is a complete row, and op must be eq."
+                    + "row). In a table with columns, value without column is a complete row, and op must be eq. "
+                    + "The operators in, prefix and contains apply only to a column."
             )
     );
 
