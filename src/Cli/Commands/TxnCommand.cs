@@ -27,7 +27,8 @@ internal static class TxnCommand
                 + "   \"else\": [{\"op\":\"get\",\"table\":\"accounts\",\"key\":\"ada\"}]}\n\n"
                 + "Operations: put, delete, deleteRange, get, range, patch, add, append. Conditions: revision, "
                 + "version, created, exists, value,\n"
-                + "or a column's value; op is one of eq, ne, lt, le, gt, ge. The default table is kv."
+                + "or a column's value; op is one of eq, ne, lt, le, gt, ge, and for a column in, prefix, contains.\n"
+                + "The default table is kv."
         )
         {
             file,

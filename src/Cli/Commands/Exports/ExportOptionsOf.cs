@@ -10,7 +10,8 @@ internal sealed class ExportOptionsOf
     private readonly Option<Filter[]> _where = new("--where", "-w")
     {
         Description =
-            "Only rows that match column:op:value, with op one of eq, ne, lt, le, gt, ge. "
+            "Only rows that match column:op:value, with op one of eq, ne, lt, le, gt, ge, in (a JSON array), "
+            + "prefix, contains (an element of an array). "
             + "With several filters, all must match. Without an index, they read every row of the range.",
         HelpName = "filter",
         CustomParser = static result => [.. result.Tokens.Select(token => FilterOf(result, token.Value))],
