@@ -12,7 +12,7 @@ namespace RaftCluster.Client;
 internal static class DroppedFields
 {
     private static readonly ConditionalWeakTable<JsonTypeInfo, StrongBox<bool>> _mayLeaveUnread = [];
-    private static readonly ConditionalWeakTable<PropertyInfo, StrongBox<bool>> _returnsField = [];
+    private static readonly ConditionalWeakTable<JsonPropertyInfo, StrongBox<bool>> _showsField = [];
 
     /// <summary>False for most types, whose reads then need no <see cref="FindUnread"/>.</summary>
     internal static bool MayLeaveUnread(JsonTypeInfo type) =>
@@ -29,8 +29,8 @@ internal static class DroppedFields
     internal static string? FindUnread(JsonNode? stored, JsonNode? typed, JsonShape shape) =>
         Find(stored, typed, shape)
             .FirstOrDefault(static one =>
-                one.Unread is { } property
-                && (HoldsData(property) || (one.Stored is not JsonValue && IsBlank(one.Read) && !IsBlank(one.Stored)))
+                one.Unread is not null
+                && (one.IsData || (one.Stored is not JsonValue && IsBlank(one.Read) && !IsBlank(one.Stored)))
             )
             ?.Path;
 
@@ -39,7 +39,7 @@ internal static class DroppedFields
         type.Properties.Any(one =>
             one is { Get: not null, Set: null, AssociatedParameter: null }
             && (
-                HoldsData(one)
+                HoldsData(one, type)
                 || (
                     type.Options.TypeInfoResolver is JsonSerializerContext
                     && new JsonShape(type).Of(one.PropertyType).Type is { Kind: not JsonTypeInfoKind.None }
@@ -47,27 +47,27 @@ internal static class DroppedFields
             )
         );
 
-    private static bool HoldsData(JsonPropertyInfo property) =>
+    private static bool HoldsData(JsonPropertyInfo property, JsonTypeInfo owner) =>
         property.AttributeProvider switch
         {
             PropertyInfo { SetMethod: null, GetMethod: { } getter } getOnly => getter.IsDefined(
                 typeof(CompilerGeneratedAttribute)
-            ) || _returnsField.GetValue(getOnly, static one => new(ReturnsField(one))).Value,
+            ) || _showsField.GetValue(property, _ => new(ShowsField(getOnly, owner))).Value,
             var member => member is not null,
         };
 
     [UnconditionalSuppressMessage("Trimming", "IL2026", Justification = "A getter that is kept keeps its field.")]
     [UnconditionalSuppressMessage("AOT", "IL3050", Justification = "Without the getter's IL, it gets no further.")]
-    private static bool ReturnsField(PropertyInfo property)
+    private static bool ShowsField(PropertyInfo property, JsonTypeInfo owner)
     {
         try
         {
-            return BackingFields.Of(property) is not null;
+            return HiddenFields.AreShownBy(property, owner);
         }
         catch (NotSupportedException)
         {
-            // Native AOT has no IL, so there the getter looks computed.
-            return false;
+            // Native AOT has no IL, so there any getter may show a field.
+            return true;
         }
     }
 
@@ -109,11 +109,11 @@ internal static class DroppedFields
                 if (
                     property is { Set: null, AssociatedParameter: null, IsGetNullable: true }
                     && typed[property.Name] is JsonValue initial
-                    && HoldsData(property)
+                    && HoldsData(property, shape.TypeOf(stored)!)
                     && !ReadBack.IsOnlyWritten(property)
                 )
                 {
-                    yield return new($"{stored.GetPath()}.{name}", Stored: null, property, initial);
+                    yield return new($"{stored.GetPath()}.{name}", Stored: null, property, initial, IsData: true);
                 }
 
                 continue;
@@ -140,7 +140,8 @@ internal static class DroppedFields
                 )
             )
             {
-                yield return new(value.GetPath(), value, property, known[knownName]);
+                var isData = HoldsData(property, shape.TypeOf(stored)!);
+                yield return new(value.GetPath(), value, property, known[knownName], isData);
             }
             else
             {
@@ -165,5 +166,12 @@ internal static class DroppedFields
     /// <param name="Stored">The stored value.</param>
     /// <param name="Unread">Its property, which has no setter; null if the type does not write the field.</param>
     /// <param name="Read">The value that this property has instead.</param>
-    private sealed record Dropped(string Path, JsonNode? Stored, JsonPropertyInfo? Unread, JsonNode? Read);
+    /// <param name="IsData">Whether that property is not computed from others.</param>
+    private sealed record Dropped(
+        string Path,
+        JsonNode? Stored,
+        JsonPropertyInfo? Unread,
+        JsonNode? Read,
+        bool IsData = false
+    );
 }

@@ -30,11 +30,10 @@ internal readonly record struct JsonShape(JsonTypeInfo? Type)
             ? Of(TypedJson.TryRead(value, Type, read => deconstruct(read).CaseType))
             : this;
 
-    /// <summary>The property behind a field, in the object's derived type or case.</summary>
-    internal JsonPropertyInfo? Property(JsonObject value, string name)
+    /// <summary>The object's derived type or case.</summary>
+    internal JsonTypeInfo? TypeOf(JsonObject value)
     {
-        var own = Case(value);
-        var (type, names) = (own.Type, own.Names);
+        var type = Case(value).Type;
         if (type?.PolymorphismOptions is { } options && value[options.TypeDiscriminatorPropertyName] is { } tag)
         {
             var derived = options.DerivedTypes.FirstOrDefault(one =>
@@ -43,7 +42,14 @@ internal readonly record struct JsonShape(JsonTypeInfo? Type)
             type = Of(derived.DerivedType).Type ?? type;
         }
 
-        return type?.Properties.FirstOrDefault(property => names.Equals(property.Name, name));
+        return type;
+    }
+
+    /// <summary>The property behind a field, in the object's derived type or case.</summary>
+    internal JsonPropertyInfo? Property(JsonObject value, string name)
+    {
+        var own = new JsonShape(TypeOf(value));
+        return own.Type?.Properties.FirstOrDefault(property => own.Names.Equals(property.Name, name));
     }
 
     internal JsonShape Field(JsonObject value, string name)

@@ -55,7 +55,9 @@ internal static class ReadBack
         new(
             $"{type.Name}'s property {path} would not be read back from a row as it is. It needs a setter, which no "
                 + "other setter may override. With a serializer context, that setter must be public, or the property "
-                + "[JsonInclude]. Or mark it [JsonIgnore], and any field that has its data [JsonInclude]."
+                + "[JsonInclude]. Or mark it [JsonIgnore], and any field that has its data [JsonInclude]. "
+                + "If it is computed from other properties, mark it "
+                + "[JsonIgnore(Condition = JsonIgnoreCondition.WhenReading)]."
         );
 
     /// <summary>Has a type reject an object of a derived type, whose own data it would not even write.</summary>
