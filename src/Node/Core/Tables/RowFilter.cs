@@ -121,16 +121,13 @@ internal sealed class RowFilter
 }
 
 /// <summary>A filter whose value has been read by the type of its column.</summary>
-/// <param name="Name">The member of the row, in UTF-8.</param>
-/// <param name="Column">That member's column; null in a table without columns.</param>
 /// <param name="Operand">The JSON to compare with, in its stored form; an array for <c>in</c>.</param>
 /// <param name="Text">
 /// The operand to use instead if the row's value is a string; empty to use the same. For <c>age:eq:5</c> in a column of
 /// any type, the operand is <c>5</c> and this is <c>"5"</c>, so both kinds of rows match.
 /// </param>
 internal sealed record BoundFilter(
-    byte[] Name,
-    Column? Column,
+    RowField Field,
     Comparison Comparison,
     ReadOnlyMemory<byte> Operand,
     ReadOnlyMemory<byte> Text = default
@@ -153,16 +150,11 @@ internal sealed record BoundFilter(
     private readonly ReadOnlyMemory<byte> _requiredText =
         Comparison is Comparison.Equal or Comparison.Prefix or Comparison.Contains
         && IsPlainText(Operand.Span)
-        && Column?.ValueInOlderRows is null
+        && Field.Column?.ValueInOlderRows is null
             ? Operand[1..^1]
             : default;
 
-    /// <summary>
-    /// For a filter such as <c>address.city</c>, the members to descend into; otherwise empty. If <c>address</c> is a
-    /// column, that is only <c>city</c>. In a table without columns it is both, and is used only if the row has no
-    /// member with the whole name <c>address.city</c>.
-    /// </summary>
-    public byte[][] Path { get; init; } = [];
+    public Column? Column => Field.Column;
 
     /// <inheritdoc cref="RowFilter.Accepts"/>
     public bool Accepts(ReadOnlySpan<byte> row)
@@ -172,7 +164,7 @@ internal sealed record BoundFilter(
             return false;
         }
 
-        var value = ValueIn(row) is { IsEmpty: false } found ? found : "null"u8;
+        var value = Field.ValueIn(row) is { IsEmpty: false } found ? found : "null"u8;
         if (_wanted is not null)
         {
             return Comparison == Comparison.In ? _wanted.Contains(value) : _wanted.ContainsElementOf(value);
@@ -195,33 +187,6 @@ internal sealed record BoundFilter(
 
     private static double? NumberOf(ReadOnlySpan<byte> json) =>
         Utf8Parser.TryParse(json, out double number, out _) ? number : null;
-
-    /// <summary>The JSON that readers see at the filter's name; empty if the row has none.</summary>
-    private ReadOnlySpan<byte> ValueIn(ReadOnlySpan<byte> row)
-    {
-        var value = row[RowFilter.Find(row, Name)];
-        if (Column is not null)
-        {
-            // The row may be older than the column, or have an unfit value that a dropped column has left.
-            value = !value.IsEmpty && Column.Shows(value) ? value : Column.ValueInOlderRows;
-        }
-        else if (value.IsEmpty && Path.Length > 0)
-        {
-            // No member is called "address.city", so descend from the row itself.
-            value = row;
-        }
-        else
-        {
-            return value;
-        }
-
-        foreach (var step in Path)
-        {
-            value = value.IsEmpty ? value : value[RowFilter.Find(value, step)];
-        }
-
-        return value;
-    }
 
     /// <summary>Compares the usual values without parsing a document; null for all others.</summary>
     private int? QuickOrder(ReadOnlySpan<byte> value, ReadOnlySpan<byte> operand)

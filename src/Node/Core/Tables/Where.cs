@@ -53,7 +53,7 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     public ValidationError? Bind(TableDefinition definition, out BoundFilter bound)
     {
         bound = null!;
-        if (Locate(definition) is not var (column, path))
+        if (RowField.Locate(Column, definition) is not { } named)
         {
             return definition.UnknownColumn(Column);
         }
@@ -77,32 +77,12 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         // - In a column of any type, eq:5 finds 5 and "5".
         // - A string column that is not nullable has no null, so eq:null finds the word "null". This holds only for eq,
         //   because ne:null asks for every row that has a value.
-        var canOnlyBeText = Comparison == Comparison.Equal && type == ColumnKind.String && !column!.Nullable;
+        var canOnlyBeText = Comparison == Comparison.Equal && type == ColumnKind.String && !named.Column!.Nullable;
         var matchesText = !isList && operand[0] != '"' && (type == ColumnKind.Any || canOnlyBeText);
 
-        var name = column?.Utf8Name ?? Encoding.UTF8.GetBytes(Column);
-        bound = new BoundFilter(name, column, Comparison, operand, matchesText ? Operands.Quote(Text) : null)
-        {
-            Path = [.. path.Select(Encoding.UTF8.GetBytes)],
-        };
+        bound = new BoundFilter(named, Comparison, operand, matchesText ? Operands.Quote(Text) : null);
         return null;
     }
-
-    /// <summary>
-    /// Finds the column, and the path of fields inside it; null if there is no such column. A name with dots, such as
-    /// address.city, may be a column itself. If it is not, its first step must be a column that can hold an object. A
-    /// free table has no columns, so there all steps form the path.
-    /// </summary>
-    private (Column? Column, string[] Path)? Locate(TableDefinition definition) =>
-        Column.Split('.') switch
-        {
-            [_] when definition.IsFree => (null, []),
-            var steps when definition.IsFree => (null, steps),
-            _ when definition.Find(Column) is { } column => (column, []),
-            [var first, .. var rest]
-                when definition.Find(first) is { } outer && outer.Type.Accepts(JsonValueKind.Object) => (outer, rest),
-            _ => null,
-        };
 
     /// <summary>
     /// A cheap test of whether text may be JSON. Parsing plain text would throw an exception, which costs more than the

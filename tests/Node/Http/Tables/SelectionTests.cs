@@ -116,7 +116,7 @@ public sealed class SelectionTests
             byte[] row = [.. Encoding.UTF8.GetBytes($"{{{before},\"v\":"), .. value, (byte)'}'];
             Assert.True(
                 JsonValues.Holds(value, comparison, operand)
-                    == new BoundFilter("v"u8.ToArray(), Column: null, comparison, operand).Accepts(row),
+                    == new BoundFilter(new("v"u8.ToArray(), Column: null, Path: []), comparison, operand).Accepts(row),
                 $"{Encoding.UTF8.GetString(value)} {comparison} {Encoding.UTF8.GetString(operand)}"
             );
         }
