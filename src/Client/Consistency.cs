@@ -64,6 +64,9 @@ internal static class WireNames
             Comparison.LessOrEqual => "le",
             Comparison.Greater => "gt",
             Comparison.GreaterOrEqual => "ge",
+            Comparison.In => "in",
+            Comparison.Prefix => "prefix",
+            Comparison.Contains => "contains",
             _ => throw new ArgumentOutOfRangeException(nameof(comparison), comparison, null),
         };
 
@@ -76,6 +79,9 @@ internal static class WireNames
             "le" => Comparison.LessOrEqual,
             "gt" => Comparison.Greater,
             "ge" => Comparison.GreaterOrEqual,
+            "in" => Comparison.In,
+            "prefix" => Comparison.Prefix,
+            "contains" => Comparison.Contains,
             _ => null,
         };
 

@@ -24,6 +24,15 @@ public enum Comparison
 
     /// <summary>The row's value is greater than or equal to the operand.</summary>
     GreaterOrEqual,
+
+    /// <summary>A column equals one of the values in the operand, which is a JSON array.</summary>
+    In,
+
+    /// <summary>A column is a string that starts with the operand.</summary>
+    Prefix,
+
+    /// <summary>A column is an array, and one of its elements equals the operand.</summary>
+    Contains,
 }
 
 /// <summary>A condition on a column that a row must meet to be listed: <c>where=column:op:value</c>.</summary>
@@ -50,14 +59,14 @@ public readonly record struct Filter(string Column, Comparison Comparison, strin
     /// <param name="comparison">The comparison operator.</param>
     /// <param name="value">The text.</param>
     public static Filter Text(string column, Comparison comparison, string value) =>
-        new(column, comparison, $"\"{JsonEncodedText.Encode(value, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"");
+        new(column, comparison, Quote(value));
 
     /// <summary>Creates a filter that compares a column of times with a time.</summary>
     /// <param name="column">The column's name. Any other column compares the time as text.</param>
     /// <param name="comparison">The comparison operator.</param>
     /// <param name="value">The time.</param>
     public static Filter Time(string column, Comparison comparison, DateTimeOffset value) =>
-        new(column, comparison, value.UtcDateTime.ToString("O", CultureInfo.InvariantCulture));
+        new(column, comparison, TextOf(value));
 
     /// <inheritdoc cref="Time(string, Comparison, DateTimeOffset)"/>
     /// <exception cref="ArgumentException">The time is neither UTC nor local.</exception>
@@ -76,8 +85,44 @@ public readonly record struct Filter(string Column, Comparison Comparison, strin
     public static Filter Number(string column, Comparison comparison, decimal value) =>
         new(column, comparison, value.ToString(CultureInfo.InvariantCulture));
 
+    /// <summary>Creates a filter that matches a column equal to any of some values.</summary>
+    /// <param name="column">The column's name.</param>
+    /// <param name="values">At most 1,000 values. Without any, no row matches.</param>
+    public static Filter In(string column, params IEnumerable<string?> values) =>
+        OfList(column, values.Select(static value => value is null ? "null" : Quote(value)));
+
+    /// <inheritdoc cref="In(string, IEnumerable{string})"/>
+    public static Filter In(string column, params IEnumerable<int> values) =>
+        In(column, values.Select(static value => (decimal)value));
+
+    /// <inheritdoc cref="In(string, IEnumerable{string})"/>
+    public static Filter In(string column, params IEnumerable<long> values) =>
+        In(column, values.Select(static value => (decimal)value));
+
+    /// <inheritdoc cref="In(string, IEnumerable{string})"/>
+    public static Filter In(string column, params IEnumerable<decimal> values) =>
+        OfList(column, values.Select(static value => value.ToString(CultureInfo.InvariantCulture)));
+
+    /// <inheritdoc cref="In(string, IEnumerable{string})"/>
+    public static Filter In(string column, params IEnumerable<DateTimeOffset> values) =>
+        In(column, values.Select(TextOf));
+
+    /// <summary>Creates a filter that matches the strings which start with a text. Case matters.</summary>
+    /// <param name="column">The column's name.</param>
+    /// <param name="text">The beginning, in which no character has a special meaning.</param>
+    public static Filter Prefix(string column, string text) => Text(column, Comparison.Prefix, text);
+
+    /// <summary>Creates a filter that matches the arrays which have an element.</summary>
+    /// <param name="column">The column's name.</param>
+    /// <param name="element">The whole element.</param>
+    public static Filter Contains(string column, string element) => Text(column, Comparison.Contains, element);
+
+    /// <inheritdoc cref="Contains(string, string)"/>
+    public static Filter Contains(string column, decimal element) => Number(column, Comparison.Contains, element);
+
     /// <summary>
-    /// Reads <c>column:op:value</c>, with <c>op</c> one of <c>eq ne lt le gt ge</c>; the value may hold colons.
+    /// Reads <c>column:op:value</c>, with <c>op</c> one of <c>eq ne lt le gt ge in prefix contains</c>; the value may
+    /// hold colons.
     /// </summary>
     /// <param name="text">The text.</param>
     /// <exception cref="FormatException">The text is not a filter.</exception>
@@ -89,10 +134,19 @@ public readonly record struct Filter(string Column, Comparison Comparison, strin
             && WireNames.ComparisonOf(op) is { } comparison
             ? new Filter(column, comparison, value)
             : throw new FormatException(
-                $"'{text}' is not a filter; the format is column:op:value, with op one of eq, ne, lt, le, gt, ge."
+                $"'{text}' is not a filter; the format is column:op:value, with op one of eq, ne, lt, le, gt, ge, "
+                    + "in, prefix, contains."
             );
     }
 
     /// <summary><c>column:op:value</c>.</summary>
     public override string ToString() => $"{Column}:{WireNames.Of(Comparison)}:{Value}";
+
+    private static Filter OfList(string column, IEnumerable<string> json) =>
+        new(column, Comparison.In, $"[{string.Join(',', json)}]");
+
+    private static string Quote(string text) =>
+        $"\"{JsonEncodedText.Encode(text, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"";
+
+    private static string TextOf(DateTimeOffset time) => time.UtcDateTime.ToString("O", CultureInfo.InvariantCulture);
 }

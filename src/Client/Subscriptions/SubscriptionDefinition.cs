@@ -16,7 +16,9 @@ public sealed record SubscriptionDefinition
     /// <summary>The kinds of changes; null for inserts, updates and deletes.</summary>
     public IReadOnlyList<ChangeKind>? On { get; init; }
 
-    /// <summary>Conditions on the row, as <c>status:eq:paid</c>. They need <see cref="Table"/>.</summary>
+    /// <summary>
+    /// Conditions on the row, as <c>status:eq:paid</c> or <see cref="Filter.ToString"/>. They need <see cref="Table"/>.
+    /// </summary>
     public IReadOnlyList<string>? Where { get; init; }
 
     /// <summary>An update is delivered only if it changes one of these columns. Requires <see cref="Table"/>.</summary>

@@ -83,7 +83,10 @@ public readonly record struct RowAddress
     /// </summary>
     /// <param name="column">The column.</param>
     /// <param name="comparison">The comparison operator.</param>
-    /// <param name="value">The value to compare with: a string, a number, a time, a Boolean or null.</param>
+    /// <param name="value">
+    /// The value to compare with: a string, a number, a time, a Boolean or null. For <see cref="Comparison.In"/>, a
+    /// <see cref="JsonArray"/> of those.
+    /// </param>
     public Condition Column(string column, Comparison comparison, JsonNode? value)
     {
         ArgumentException.ThrowIfNullOrEmpty(column);
