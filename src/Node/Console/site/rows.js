@@ -47,7 +47,8 @@ export function mount(root, { parts: [stated], query }) {
     begin,
     field('Table', tables),
     field('Keys that begin with', prefix),
-    table !== 'kv' && field('Where', where, 'column:op:value, with spaces between filters; op is eq ne lt le gt ge'),
+    table !== 'kv' &&
+      field('Where', where, 'column:op:value, with spaces between filters; op is eq ne lt le gt ge in prefix contains'),
     table !== 'kv' && field('Order', order, 'by key, or by an index'),
     h(
       'div',
