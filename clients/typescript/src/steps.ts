@@ -1,7 +1,7 @@
 /* eslint-disable prefer-rest-params -- Rest parameters would change the public types. */
 import { optionsFrom, rejectSurplus } from './arguments/options.js'
 import { checkJson, textInJsonFrom, wrongType } from './arguments/values.js'
-import { type Comparison, operand } from './filters.js'
+import { type Comparison, operandOf, type Operands, type Operator } from './filters.js'
 import { duration, LIFETIME, type PutOptions } from './options.js'
 import { type Patch, type PatchSteps, stepsOf } from './patches.js'
 import type { Schemas } from './schemas.js'
@@ -28,9 +28,14 @@ export class RowSteps<T> {
     return { ...this.#address, revision: checkJson(revision, 'revision') }
   }
 
-  where<K extends keyof T & string>(column: K, op: Comparison, value: T[K] | null): Schemas['Condition'] {
+  where<K extends keyof T & string>(column: K, op: Comparison, value: T[K] | null): Schemas['Condition']
+  where<K extends keyof T & string, O extends keyof Operands<T[K]>>(
+    column: K, op: O, value: Operands<T[K]>[O],
+  ): Schemas['Condition']
+
+  where(column: string, op: Operator, value: unknown): Schemas['Condition'] {
     rejectSurplus(arguments, 3, 'row.where')
-    return { ...this.#address, column: textInJsonFrom(column, 'column'), op, value: operand(value, 'value') }
+    return { ...this.#address, column: textInJsonFrom(column, 'column'), op, value: operandOf(op, value, 'value') }
   }
 
   put(value: T, options: Pick<PutOptions, 'ttl' | 'lease'> = {}): Schemas['Operation'] {
