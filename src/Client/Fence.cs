@@ -14,9 +14,10 @@ public readonly record struct Fence(string Lock, long Number)
     /// <summary>
     /// The client that acquired the lock, and the session token of the grant; null for a fence that was parsed from
     /// text. That client sends the token with each fenced write. A cluster that was restored from a backup reuses fence
-    /// numbers, but rejects the old token, so an old fence can't pass for a new one.
+    /// numbers, but rejects the old token, so an old fence can't pass for a new one. It also sends such a write only
+    /// as the user who acquired the lock.
     /// </summary>
-    internal (SessionTracker Client, string? Session)? Grant { get; init; }
+    internal (SessionTracker Client, string? Session, CallOwner? Owner)? Grant { get; init; }
 
     /// <summary>Reads <c>name;N</c>.</summary>
     /// <param name="text">The text.</param>

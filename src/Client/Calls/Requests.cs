@@ -99,6 +99,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             Tracker = write.Session?.Tracker,
             MayDropSession = otherSitesToken is not null && write.Fences.IsDefaultOrEmpty,
             IsFenced = grantSession is not null,
+            Owner = HolderOf(write),
             PrefersLeader = true,
             AdvancesSession = true,
             Timeout = write.Patience,
@@ -137,6 +138,12 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         );
         return headers;
     }
+
+    /// <summary>The user to whom this client has given one of a write's fences. A view has its own user.</summary>
+    private CallOwner? HolderOf(WriteOptions write) =>
+        user is null && !write.Fences.IsDefaultOrEmpty
+            ? write.Fences.FirstOrDefault(fence => fence.Grant?.Client == session).Grant?.Owner
+            : null;
 
     /// <summary>
     /// The session token with which one of a write's fences was granted; null for none. The write carries it, so that a
@@ -212,8 +219,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     /// <summary>
     /// Creates a fence that remembers the session token of its grant: see <see cref="GrantSessionOf"/>.
     /// </summary>
-    internal Fence FenceOf(string name, long number, string? granted) =>
-        new(name, number) { Grant = (session, granted) };
+    internal Fence FenceOf(string name, long number, string? granted, CallOwner? owner) =>
+        new(name, number) { Grant = (session, granted, owner) };
 
     private static string? BooleanText(bool? isOn) =>
         isOn switch

@@ -213,7 +213,7 @@ public class LockClient
                 ? new LockResult.Acquired(
                     new LockHandle(
                         this,
-                        _requests.FenceOf(name, granted.Fence, granted.Session),
+                        _requests.FenceOf(name, granted.Fence, granted.Session, _dispatcher.WorkOwner),
                         owner,
                         options.TimeToLive,
                         granted
