@@ -26,6 +26,18 @@ public sealed record RangeQuery
     /// </summary>
     public string? Index { get; init; }
 
+    /// <summary>
+    /// The column to sort by, in place of <see cref="Index"/>; null for none. Null values come first, and equal values
+    /// are in the order of their keys. Without an index that fits, the node reads every row of the range for each page.
+    /// </summary>
+    public string? Sort { get; init; }
+
+    /// <summary>
+    /// The columns to return; empty for whole rows. A typed table rejects this, so that a part of a row is not written
+    /// back as the whole: list its <see cref="TableClient{T}.Rows"/>, and read them as a type of their own.
+    /// </summary>
+    public ImmutableArray<string> Columns { get; init; } = [];
+
     /// <summary>Filters that a row must all match. Without an index, the node reads every row of the range.</summary>
     public ImmutableArray<Filter> Where { get; init; } = [];
 

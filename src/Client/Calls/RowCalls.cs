@@ -250,7 +250,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             {
                 MaxResponse = maxResponseBytes,
                 Owner = owner,
-                MayScan = !query.Where.IsDefaultOrEmpty,
+                MayScan = !query.Where.IsDefaultOrEmpty || query.Sort is not null,
             },
             cancellation
         );

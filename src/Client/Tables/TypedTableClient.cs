@@ -187,8 +187,8 @@ public class TableClient<T>
         CancellationToken cancellation = default
     ) => Rows.DeleteAsync(key, options, cancellation);
 
-    /// <summary>Lists rows by key or by an index, page by page, all at the revision of the first page.</summary>
-    /// <param name="query">The rows to select. <see cref="RangeQuery.KeysOnly"/> is not allowed.</param>
+    /// <summary>Lists rows by key, column or index, page by page, all at the first page's revision.</summary>
+    /// <param name="query">The rows to select. <c>KeysOnly</c> and <c>Columns</c> are not allowed.</param>
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async IAsyncEnumerable<Row<T>> ListAsync(
@@ -252,6 +252,15 @@ public class TableClient<T>
         {
             throw new ArgumentException(
                 "A folder has no value to deserialize. To list with a separator, use the table's untyped Rows.",
+                nameof(query)
+            );
+        }
+
+        if (!query.Columns.IsDefaultOrEmpty)
+        {
+            throw new ArgumentException(
+                $"A {typeof(T).Name} with only some columns would erase the others if it were written back. List the "
+                    + "table's untyped Rows, and read each with As<T>() as a type that has just those columns.",
                 nameof(query)
             );
         }

@@ -84,6 +84,14 @@ public abstract class Operation
     {
         ArgumentException.ThrowIfNullOrEmpty(table);
         ArgumentNullException.ThrowIfNull(query);
+        if (query is { Sort: not null } or { Columns.IsDefaultOrEmpty: false })
+        {
+            throw new ArgumentException(
+                "A transaction reads whole rows in the order of their keys: leave Sort and Columns empty.",
+                nameof(query)
+            );
+        }
+
         return query is { Where.IsDefaultOrEmpty: false } or { Index: not null }
             ? throw new ArgumentException(
                 "A transaction does not filter rows: leave Where and Index empty.",

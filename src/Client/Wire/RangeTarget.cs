@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using System.Text.Json.Nodes;
 
 namespace RaftCluster.Client;
 
@@ -25,6 +26,14 @@ internal static class RangeTarget
         };
         Add(target, "limit", limit);
         Add(target, "keys", query.KeysOnly);
+        Add(target, "sort", query.Sort);
+        if (!query.Columns.IsDefaultOrEmpty)
+        {
+            // As JSON, a name may have commas.
+            var names = query.Columns.Select(static name => (JsonNode?)name).ToArray();
+            Add(target, "columns", new JsonArray(names).ToJsonString());
+        }
+
         Add(target, "after", after);
         return target.ToString();
     }
