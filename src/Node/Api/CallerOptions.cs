@@ -118,24 +118,15 @@ internal class CallerOptions
             MaxStaleness
         );
 
-    /// <summary>What must be true of the row, as <see cref="IfMatch"/> or <see cref="IfNoneMatch"/> demands.</summary>
-    public Precondition When
-    {
-        get
+    /// <summary>What must be true of the row, as <see cref="IfMatch"/> and <see cref="IfNoneMatch"/> demand.</summary>
+    public Precondition When =>
+        (IfMatch, IfNoneMatch) switch
         {
-            if (IfMatch is { } match)
-            {
-                return match.IfMatch();
-            }
-
-            if (IfNoneMatch is { } none)
-            {
-                return none.IfNoneMatch();
-            }
-
-            return Precondition.None;
-        }
-    }
+            ({ } match, { } none) => match.IfMatchExcept(none),
+            ({ } match, null) => match.IfMatch(),
+            (null, { } none) => none.IfNoneMatch(),
+            _ => Precondition.None,
+        };
 
     /// <summary>Makes the read linearizable, whatever the caller specified.</summary>
     public void ReadNewest() => Consistency = ReadConsistency.Linearizable;

@@ -90,6 +90,16 @@ internal sealed record EntityTags(bool Any, ImmutableArray<long> Strong, Immutab
     /// </summary>
     public Precondition IfMatch() => Any ? Precondition.Exists : new Precondition(PreconditionKind.RevisionIn, Strong);
 
+    /// <summary>
+    /// The precondition of <c>If-Match</c> together with <c>If-None-Match</c>. It can't express <c>*</c> together with
+    /// a list, which writes therefore reject.
+    /// </summary>
+    public Precondition IfMatchExcept(EntityTags none)
+    {
+        var allowed = none.IfNoneMatch();
+        return new Precondition(PreconditionKind.RevisionIn, Strong.RemoveAll(revision => !allowed.Accepts(revision)));
+    }
+
     /// <summary>Explains why <c>If-Match</c> failed although it names the current revision; otherwise null.</summary>
     public string? WeakTagHint(long revision) =>
         Weak.Contains(revision)

@@ -134,7 +134,15 @@ internal static class Proposals
     /// The key and limits with which a request's outcome is stored. The key is put into the caller's namespace. Null
     /// for a caller that may not write, and so has no outcomes to store.
     /// </summary>
-    public static IdempotencyOptions? KeyOf(RequestContext request, string key, Hash128 hash) =>
+    public static IdempotencyOptions? KeyOf(RequestContext request, string key, Hash128 hash)
+    {
+        var spelled = KeyAsSpelled(request, key, hash);
+        return spelled is not null && QuotedKeys.IsQuoted(key)
+            ? QuotedKeys.Choose(request.Node, spelled, KeyAsSpelled(request, key[1..^1], hash)!)
+            : spelled;
+    }
+
+    private static IdempotencyOptions? KeyAsSpelled(RequestContext request, string key, Hash128 hash) =>
         (request.Caller is { } caller ? caller.OutcomeKeyFor(key) : key) is { } name
             ? new(
                 name,

@@ -118,7 +118,10 @@ internal static class Rejections
             rowRevision > 0
                 ? $"the row is at revision {rowRevision}; nothing changed{options.IfMatch?.WeakTagHint(rowRevision)}"
                 : "there is no such row; nothing changed",
-            options.IfMatch is null ? HeaderNames.IfNoneMatch : HeaderNames.IfMatch
+            options.IfMatch is null
+            || (options.IfNoneMatch is not null && options.IfMatch.IfMatch().Accepts(rowRevision))
+                ? HeaderNames.IfNoneMatch
+                : HeaderNames.IfMatch
         )
         {
             RowRevision = rowRevision,

@@ -163,6 +163,15 @@ internal sealed partial class Call
             headers.WWWAuthenticate = $"Bearer realm=\"raftcluster\"{error}";
         }
 
+        if (problem is { Code: ProblemCode.UnsupportedMediaType, Field: "Content-Encoding" })
+        {
+            headers.AcceptEncoding = "identity";
+        }
+        else if (problem.Code == ProblemCode.UnsupportedMediaType && HttpMethods.IsPatch(Method))
+        {
+            headers["Accept-Patch"] = string.Join(", ", JsonRequest.PatchTypes);
+        }
+
         if (problem.Code == ProblemCode.DiskFull)
         {
             // A longer pause, because an operator must free disk space first.

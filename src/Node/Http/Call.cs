@@ -78,21 +78,32 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// </summary>
     public byte[] ForwardedRejection { get; set; } = [];
 
-    /// <summary>The path and the query, as they were received.</summary>
+    /// <summary>The path and the query as they were received, without the <see cref="HeaderParameters"/>.</summary>
     public RequestTarget Target => target;
 
-    /// <summary>
-    /// The target for forwarding the request: as it was received, plus any parameter that this node added.
-    /// </summary>
-    public string RawTarget =>
-        (target.Query.Length == 0 ? target.Path : $"{target.Path}?{target.Query}") + AddedParameter;
+    /// <inheritdoc cref="HeaderParameters.Move"/>
+    public Problem? MoveParametersToHeaders() => HeaderParameters.Move(ref target, Request.Headers);
+
+    /// <summary>The target for forwarding the request, with any parameter that this node added.</summary>
+    public string RawTarget => WithAddedParameter(target);
+
+    /// <summary>The target for a redirect, which keeps the <see cref="HeaderParameters"/>.</summary>
+    public string RedirectTarget => WithAddedParameter(TargetOf(http));
+
+    private string WithAddedParameter(RequestTarget of) =>
+        (of.Query, AddedParameter) switch
+        {
+            ("", "") => of.Path,
+            ("", _) or (_, "") => $"{of.Path}?{of.Query}{AddedParameter}",
+            _ => $"{of.Path}?{of.Query}&{AddedParameter}",
+        };
 
     /// <summary>The parameter that this node adds to the target of a forwarded request.</summary>
     private string AddedParameter { get; set; } = "";
 
     /// <summary>Adds a query parameter for forwarding, to pass on something that this node decided.</summary>
     public void AddForwardedParameter(string name, string value) =>
-        AddedParameter = $"{(target.Query.Length == 0 ? '?' : '&')}{name}={Uri.EscapeDataString(value)}";
+        AddedParameter = $"{name}={Uri.EscapeDataString(value)}";
 
     /// <summary>The part of the path that names a table, still percent-encoded; empty when none does.</summary>
     public string TableText { get; private set; } = "";
@@ -206,21 +217,9 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
             return problem;
         }
 
-        if (IsWrite && options.IfNoneMatch is { MatchNothing: true })
+        if (IsWrite && (options.RejectForWrite() ?? RequestBody.RejectFragment(Request)) is { } unfit)
         {
-            // No row ever has these tags, so the condition always holds. That is harmless for a read, but a write would
-            // be applied unconditionally although it was meant to be guarded.
-            return Problem.Malformed(
-                HeaderNames.IfNoneMatch,
-                "If-None-Match contains no ETag that a row can have, so the condition would always be true: "
-                    + "use * without quotes to write only if the row does not exist, or a revision in quotes"
-            );
-        }
-
-        if (Request.Headers.ContentRange.Count > 0 && IsWrite)
-        {
-            // Not rejected, because an uploader may store each part under a key of its own.
-            Response.Headers.Warning = "299 - \"Content-Range is ignored: the body is taken as the whole value\"";
+            return unfit;
         }
 
         _options = options;

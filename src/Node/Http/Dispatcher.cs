@@ -75,7 +75,11 @@ internal sealed class Dispatcher(HttpServices api)
         call.IsOverBudget = overloaded is not null;
 
         // 3. Run the checks that apply to every path and protocol.
-        var invalid = api.Browsers?.Reject(call.Request) ?? CheckLength(call.Target) ?? CheckCharacters(call.Target);
+        var invalid =
+            api.Browsers?.Reject(call.Request)
+            ?? CheckLength(call.Target)
+            ?? CheckCharacters(call.Target)
+            ?? call.MoveParametersToHeaders();
         if ((invalid ?? overloaded) is { } rejection)
         {
             return call.RejectAsync(rejection);

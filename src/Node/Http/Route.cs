@@ -250,6 +250,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             call.ReadOptions()
             ?? RejectIfLate(call, waited)
             ?? RejectReplicaOptions(call)
+            ?? RejectUncheckedCondition(call)
             ?? AdmitConditionalWrite(call)
             ?? ReserveIfLongLived(call);
         if (problem is not null)
@@ -351,6 +352,30 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             {
                 Retryable = true,
             };
+
+    /// <summary>
+    /// Rejects a condition that the handler would ignore. A read without an ETag passes with tags in If-None-Match:
+    /// none of them can match, and caches send those that a proxy has made up.
+    /// </summary>
+    private Problem? RejectUncheckedCondition(Call call)
+    {
+        var (options, verb) = (call.Options, Verbs[call.Verb]);
+        if (options.IfMatch is not null && !verb.Checks(HeaderNames.IfMatch))
+        {
+            return Unchecked(call, HeaderNames.IfMatch);
+        }
+
+        return options.IfNoneMatch is { } tags && (call.IsWrite || tags.Any) && !verb.Checks(HeaderNames.IfNoneMatch)
+            ? Unchecked(call, HeaderNames.IfNoneMatch)
+            : null;
+    }
+
+    private Problem Unchecked(Call call, string header) =>
+        Problem.Malformed(
+            header,
+            $"{header} is not allowed on {call.Method} {Path}, which can't check it; nothing was done"
+                + (IsRowRequest && call.IsWrite ? ". Put conditions on rows into the body of a transaction" : "")
+        );
 
     // A write with If-Match or If-None-Match compares a row, so the caller's limit on reads applies too.
     private Problem? AdmitConditionalWrite(Call call) =>

@@ -13,10 +13,17 @@ internal sealed record RouteVerb(string Verb, Handler Handler, Func<EndpointSpec
     // Caches TakesBody as a boxed bool, which threads can share without a lock. Null until the first use.
     private object? _takesBody;
 
+    // Null until the first conditional request.
+    private string[]? _parameters;
+
     public bool IsHead => Verb == "HEAD";
 
     /// <summary>Whether its handler reads a body, according to its OpenAPI description.</summary>
     public bool TakesBody => (bool)(_takesBody ??= Describe().Body is not null);
+
+    /// <summary>Whether its handler checks a conditional header, according to its OpenAPI description.</summary>
+    public bool Checks(string header) =>
+        (_parameters ??= [.. Describe().Parameters.Select(static parameter => parameter.Name)]).Contains(header);
 
     /// <summary>
     /// Tells from this node's rows whether a request renews a lease or a lock; null if the verb renews nothing.

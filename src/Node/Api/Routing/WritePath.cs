@@ -71,12 +71,13 @@ internal static class WritePath
 
         /// <summary>
         /// The transaction with its idempotency key; null if the leader needs the whole request. It does if only it can
-        /// build the transaction, if the request has a variant, or if the write must be rejected unless an outcome is
-        /// stored under its key.
+        /// build the transaction, if the request has a variant or a quoted key, or if the write must be rejected unless
+        /// an outcome is stored under its key.
         /// </summary>
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) =>
             request.RejectionUnlessReplayed is null
             && request.Variant is null
+            && !QuotedKeys.IsQuoted(request.Options.IdempotencyKey)
             && !StoredBytes.AppliesTo(request)
             && write.PrepareOnFollower(request) is { IsEmpty: false } transaction
                 ? [Proposals.Envelop(RequestVariants.OutcomeKeyOf(request, body.Span), request.Options, transaction)]

@@ -220,7 +220,7 @@ internal sealed class ObjectReader
             return bytes[..length];
         }
 
-        Fail(name, "is not valid base64");
+        Fail(name, $"is not valid base64: {Base64Fault.Of(text)}");
         return null;
     }
 

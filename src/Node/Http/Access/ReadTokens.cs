@@ -48,13 +48,7 @@ internal static class ReadTokens
     /// </summary>
     private static ValueTask RespondAsync(Call call, string? name, Problem? problem)
     {
-        problem ??=
-            call.Query.RejectUnknown()
-            ?? (
-                call.Options.Condition is { } header
-                    ? Problem.Malformed(header, $"{header} is not allowed on a token, because a token has no ETag")
-                    : null
-            );
+        problem ??= call.Query.RejectUnknown();
         return problem is not null
             ? call.RejectAsync(problem)
             : ReadPath.RunAsync(call, name is null ? new TokenListing() : new TokenLookup(name));

@@ -24,15 +24,6 @@ internal static class TokenPath
     /// <summary>Rejects options that make no sense for a token.</summary>
     public static Problem? RejectOptions(RequestOptions options)
     {
-        // Condition is the name of a conditional header that was sent, such as If-Match.
-        if (options.Condition is { } header)
-        {
-            return Problem.Malformed(
-                header,
-                $"{header} is not allowed on a token, because tokens are created and revoked unconditionally"
-            );
-        }
-
         if (options.Durability == Durability.Leader)
         {
             return Problem.Malformed(

@@ -201,15 +201,6 @@ internal static partial class PostBatch
             );
         }
 
-        if (options.Condition is { } header)
-        {
-            return Problem.Malformed(
-                header,
-                $"{header} is not allowed on a batch: to make an item "
-                    + "conditional, send it as a transaction with conditions"
-            );
-        }
-
         return null;
     }
 }

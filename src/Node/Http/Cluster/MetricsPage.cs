@@ -15,9 +15,7 @@ internal static class MetricsPage
             return;
         }
 
-        var isOpenMetrics = call
-            .Request.Headers.Accept.ToString()
-            .Contains(OpenMetrics, StringComparison.OrdinalIgnoreCase);
+        var isOpenMetrics = AcceptHeader.Prefers(call.Request, OpenMetrics, usual: "text/plain");
         // Collect the complete page before sending any of it, so that a failure gives an error and not half a page.
         using var page = new MemoryStream();
         // Only one request collects at a time, and waiting tokens take turns. Callers without a token share one name.

@@ -23,15 +23,17 @@ internal static class FeedForms
     ];
 
     /// <summary>
-    /// The form that the Accept header names first, or <paramref name="defaultForm"/> when it names none.
+    /// The form that the Accept header rates highest. Among equals it is the first that the header names, or else
+    /// <paramref name="defaultForm"/>. A form that the header does not match is still better than one with q=0.
     /// </summary>
     public static FeedForm Of(string accept, FeedForm defaultForm) =>
         _types
-            .Select(known => (At: accept.IndexOf(known.Type, StringComparison.OrdinalIgnoreCase), known.Form))
-            .Where(named => named.At >= 0)
-            .OrderBy(named => named.At)
-            .Select(named => named.Form)
-            .FirstOrDefault(defaultForm);
+            .Select(known => (Rating: AcceptHeader.Rate(accept, known.Type), known.Form))
+            .OrderByDescending(static rated => rated.Rating.Quality ?? double.Epsilon)
+            .ThenBy(static rated => rated.Rating.Position)
+            .ThenBy(rated => rated.Form != defaultForm)
+            .First()
+            .Form;
 
     /// <summary>
     /// Whether the reader wants session tokens within the stream, which it requests with the parameter

@@ -118,7 +118,11 @@ internal static class FeedParameters
 
         from = Numbers.Read(text, 0, long.MaxValue);
         return from is null
-            ? Problem.Malformed("from", "from must be a revision number, or 0 to receive all current rows first")
+            ? Problem.Malformed(
+                "from",
+                "from must be a revision number, or 0 to receive all current rows first"
+                    + (text.Contains('@', StringComparison.Ordinal) ? "; put an event's id into last-event-id" : "")
+            )
             : null;
     }
 

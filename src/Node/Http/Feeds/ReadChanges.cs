@@ -19,10 +19,6 @@ internal static class ReadChanges
     public static ValueTask RespondAsync(Call call)
     {
         var problem = FeedParameters.Read(in call.Query, call.Request.Headers, call.Api.History, out var query);
-        // Condition is the name of the If-Match or If-None-Match header, if the request has one.
-        problem ??= call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is not allowed on a change feed, because a feed has no ETag")
-            : null;
         if (problem is not null || query is null)
         {
             return call.RejectAsync(problem!);

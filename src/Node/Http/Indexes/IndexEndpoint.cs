@@ -24,7 +24,7 @@ internal static class IndexEndpoint
     {
         var problem = TablePath.Read(call, out var table);
         long? revision = null;
-        problem ??= RowsRead.ReadRevision(in call.Query, out revision) ?? RejectOptions(call);
+        problem ??= RowsRead.ReadRevision(in call.Query, out revision) ?? call.Query.RejectUnknown();
         return problem is not null
             ? call.RejectAsync(problem)
             : ReadPath.RunAsync(call, new IndexLookup(table, name: null) { Revision = revision });
@@ -96,13 +96,8 @@ internal static class IndexEndpoint
     private static Problem? Read(Call call, ReadOnlySpan<char> escapedName, out string table, out string name)
     {
         name = PercentEncoding.Decode(escapedName) is { } bytes ? Encoding.UTF8.GetString(bytes) : "";
-        return TablePath.ReadForWriting(call, out table) ?? IndexChecks.CheckName(name) ?? RejectOptions(call);
+        return TablePath.ReadForWriting(call, out table) ?? IndexChecks.CheckName(name) ?? call.Query.RejectUnknown();
     }
-
-    private static Problem? RejectOptions(Call call) =>
-        call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is not allowed on an index, because an index has no ETag")
-            : call.Query.RejectUnknown();
 
     private static Problem? ReadBody(JsonElement json, string table, string name, out Operation.DefineIndex define)
     {

@@ -21,21 +21,10 @@ internal static class LeasePath
         return number is null ? Problem.Malformed("id", "id must be a lease id, which is a positive integer") : null;
     }
 
-    /// <summary>
-    /// Rejects options that make no sense for a lease or a lock: a condition on an entity tag, or a response before the
-    /// commit.
-    /// </summary>
+    /// <summary>Rejects a response before the commit, which makes no sense for a lease or a lock.</summary>
     /// <returns>The error; null if the options are valid.</returns>
     public static Problem? RejectOptions(RequestOptions options)
     {
-        if (options.Condition is { } header)
-        {
-            return Problem.Malformed(
-                header,
-                $"{header} is not allowed on a lease or a lock, because they have no ETag"
-            );
-        }
-
         if (options.Durability == Consensus.Durability.Leader)
         {
             return Problem.Malformed(

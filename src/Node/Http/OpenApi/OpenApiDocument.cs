@@ -11,8 +11,9 @@ internal static class OpenApiDocument
     private static readonly string _introduction =
         "A replicated row store. Any node accepts any request: a follower forwards a write to the leader, and "
         + "serves a read itself once its local replica is fresh enough.\n\n"
-        + "Every request header that begins with Raft-, and If-Match, If-None-Match and Idempotency-Key, may "
-        + "also be a query parameter: the name in lower case, without Raft-. An option given in both ways, an "
+        + "Every request header that begins with Raft or Idempotency, and If-Match, If-None-Match and "
+        + "Last-Event-ID, may also be a query parameter: the name in lower case, without Raft-. "
+        + "The header Last-Event-ID overrides its parameter. Any other option given in both ways, an "
         + "unknown value, a parameter that the resource does not have, or a Raft- header that is unknown gets a "
         + "400 response that names the field. In query parameters + is a space.\n\n"
         + "Any request may carry traceparent and tracestate (W3C Trace Context). Traces and the audit log record "

@@ -77,7 +77,7 @@ internal static class RequestHeaders
         HeaderNames.IfMatch,
         Text.Examples("\"42\"", "*"),
         "A list of entity tags, or *: the request runs only if the row's ETag is one of them, or, with *, if "
-            + "the row exists. Weak tags never match. It can't be combined with If-None-Match.",
+            + "the row exists. Weak tags never match. It is checked before If-None-Match.",
         PreconditionFailed
     );
 
@@ -85,7 +85,8 @@ internal static class RequestHeaders
         HeaderNames.IfNoneMatch,
         Text.Examples("\"42\"", "*"),
         "A list of entity tags, or *: the request runs only if the row's ETag is none of them, or if the row "
-            + "does not exist. Weak tags match like strong ones. It can't be combined with If-Match."
+            + "does not exist. Weak tags match like strong ones. A write can't combine a list "
+            + "with If-Match: *."
     );
 
     public static readonly Parameter Fence = Option(

@@ -10,10 +10,12 @@ namespace RaftCluster.Node.Http;
 /// <summary>A request's JSON body, read completely and checked to be strict JSON.</summary>
 internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDisposable
 {
+    private const string Text = "text/plain";
+
     /// <summary>
-    /// The media types that are accepted as JSON. curl labels a body as a form when no type is given.
+    /// The media types that are accepted as JSON. Without a type, curl labels a body as a form, and fetch as text.
     /// </summary>
-    public static readonly string[] Types = ["application/json", "application/x-www-form-urlencoded"];
+    public static readonly string[] Types = ["application/json", "application/x-www-form-urlencoded", Text];
 
     /// <summary>The media types that are accepted as a merge patch.</summary>
     public static readonly string[] PatchTypes = ["application/merge-patch+json", "application/json"];
@@ -44,13 +46,17 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
             problem ??= StrictJson.Check(body) is { } fault ? Rejections.OfInput(fault) : null;
             if (problem is null)
             {
-                // The body is UTF-8 now. Another charset would be wrong if it is forwarded to the leader.
-                if (
-                    MediaTypeHeaderValue.TryParse(call.Request.ContentType, out var type)
-                    && CharsetOf(type) is not ("" or "UTF-8")
-                )
+                // The body is JSON in UTF-8 now, and is labelled so for a node or site that it is forwarded to.
+                if (MediaTypeHeaderValue.TryParse(call.Request.ContentType, out var type))
                 {
-                    call.Request.ContentType = type.MediaType.Value;
+                    if (type.MediaType.Equals(Text, StringComparison.OrdinalIgnoreCase))
+                    {
+                        call.Request.ContentType = Types[0];
+                    }
+                    else if (CharsetOf(type) is not ("" or "UTF-8"))
+                    {
+                        call.Request.ContentType = type.MediaType.Value;
+                    }
                 }
 
                 return new JsonRequest(body, JsonDocument.Parse(body, StrictJson.Options));

@@ -1,5 +1,6 @@
 using System.Buffers;
 using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Net.Http.Headers;
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Connections;
@@ -14,6 +15,26 @@ internal static class RequestBody
     public static bool IsIn(Call call) =>
         call.Request.ContentLength != 0
         && call.Http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
+
+    /// <summary>Rejects a body that is only a part of a value, which it would replace (RFC 9110, 14.5).</summary>
+    public static Problem? RejectFragment(HttpRequest request)
+    {
+        var header = request.Headers.ContentRange;
+        var isWhole =
+            header.Count == 0
+            || (
+                ContentRangeHeaderValue.TryParse(header.ToString(), out var range)
+                && range.Length is { } length
+                && (range.From ?? 0, range.To ?? -1, request.ContentLength ?? length) == (0L, length - 1, length)
+            );
+        return isWhole
+            ? null
+            : Problem.Malformed(
+                "Content-Range",
+                "Content-Range does not cover the whole value, and partial writes are not supported: send the whole "
+                    + "value, or omit the header to store this part as a value of its own; nothing was done"
+            );
+    }
 
     /// <summary>Receives a complete body of at most the length of a value.</summary>
     public static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadAsync(Call call) =>

@@ -86,6 +86,24 @@ internal sealed class RequestOptions : CallerOptions
         return (query.IsEmpty ? null : query.TakeEach(options.SetParameter)) ?? options.CheckCombination();
     }
 
+    /// <summary>Rejects the conditions that a read can check, but a write can't.</summary>
+    public Problem? RejectForWrite() =>
+        (IfMatch, IfNoneMatch) switch
+        {
+            // No row ever has these tags, so the write would be applied although it was meant to be guarded.
+            (_, { MatchNothing: true }) => Problem.Malformed(
+                HeaderNames.IfNoneMatch,
+                "If-None-Match contains no ETag that a row can have, so the condition would always be true: "
+                    + "use * without quotes to write only if the row does not exist, or a revision in quotes"
+            ),
+            // A log entry has no precondition that says both.
+            ({ Any: true }, { Any: false }) => Problem.Malformed(
+                HeaderNames.IfNoneMatch,
+                "a write can't combine If-Match: * with ETags in If-None-Match: put the row's ETag in If-Match"
+            ),
+            _ => null,
+        };
+
     private bool IsSpecified(RequestOption option) => (_specified & (1u << (int)option)) != 0;
 
     private void MarkSpecified(RequestOption option) => _specified |= 1u << (int)option;
@@ -302,14 +320,6 @@ internal sealed class RequestOptions : CallerOptions
 
     private Problem? CheckCombination()
     {
-        if (IfMatch is not null && IfNoneMatch is not null)
-        {
-            return Problem.Malformed(
-                HeaderNames.IfNoneMatch,
-                "If-Match and If-None-Match are both specified: use only one of them"
-            );
-        }
-
         var hasMaxStaleness = IsSpecified(RequestOption.MaxStaleness);
         return (Consistency, hasMaxStaleness) switch
         {

@@ -98,7 +98,7 @@ internal static class ResultResponses
     private static ValueTask RedirectAsync(Call call, Member leader)
     {
         call.SetHeaders(StatusCodes.Status307TemporaryRedirect, call.Api.Store.Applied.Revision);
-        var target = call.RawTarget;
+        var target = call.RedirectTarget;
         // A client normalizes the URL that it follows, so a key such as a/../b would address another row unless it is
         // escaped.
         if (

@@ -20,7 +20,7 @@ internal static class CompactHistory
 
     public static async ValueTask RespondAsync(Call call)
     {
-        var problem = call.Query.RejectUnknown() ?? CheckOptions(call.Options);
+        var problem = call.Query.RejectUnknown();
         using var request = await JsonRequest.ReadOrRejectAsync(call, problem, call.Api.Options.MaxValue);
         if (request is not null)
         {
@@ -44,11 +44,6 @@ internal static class CompactHistory
             ResponseJson.Default.CompactedBody
         );
     }
-
-    private static Problem? CheckOptions(RequestOptions options) =>
-        options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is not allowed on a compaction, because the history has no ETag")
-            : null;
 
     /// <summary>Parses and validates the request's body. The revision is 0 if the body names none.</summary>
     private static Problem? Read(

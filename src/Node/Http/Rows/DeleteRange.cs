@@ -34,10 +34,6 @@ internal static class DeleteRange
             _ => null,
         };
 
-        // Condition is the name of the request's If-Match or If-None-Match header, if it has one.
-        problem ??= call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is not allowed on a range of rows, because a range has no ETag")
-            : null;
         if (problem is not null)
         {
             return call.RejectAsync(problem);

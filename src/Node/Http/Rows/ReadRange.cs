@@ -26,9 +26,6 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
             knowsHistory ? call.Api.SessionHistory.Current : null,
             out query
         );
-        problem ??= call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is not allowed on a range of rows, because a range has no ETag")
-            : null;
         return problem is not null
             ? call.RejectAsync(problem)
             : ReadPath.RunAsync(
@@ -75,9 +72,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
             return CountAsync(call, scan, view, revision);
         }
 
-        var isJsonLines = call
-            .Request.Headers.Accept.ToString()
-            .Contains("application/x-ndjson", StringComparison.OrdinalIgnoreCase);
+        var isJsonLines = AcceptHeader.PrefersLines(call.Request);
         call.Response.ContentType = isJsonLines ? "application/x-ndjson" : "application/json";
         if (call.IsHead)
         {

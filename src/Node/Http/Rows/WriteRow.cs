@@ -39,17 +39,7 @@ internal static class WriteRow
     public static ValueTask PostAsync(Call call)
     {
         LeaseChoice lease = default;
-        var problem =
-            TablePath.ReadForWriting(call, out var table)
-            ?? ReadLease(call, out lease)
-            ?? (
-                call.Options.Condition is { } header
-                    ? Problem.Malformed(
-                        header,
-                        $"{header} is not allowed on this POST, because it always creates a new row"
-                    )
-                    : null
-            );
+        var problem = TablePath.ReadForWriting(call, out var table) ?? ReadLease(call, out lease);
         if (problem is not null)
         {
             return call.RejectAsync(problem);

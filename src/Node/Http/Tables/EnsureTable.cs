@@ -14,7 +14,7 @@ internal static class EnsureTable
             TablePath.ReadForWriting(call, out var table)
             ?? call.Query.TakeFlag("dry-run", out isDryRun)
             ?? call.Query.RejectUnknown("dry-run")
-            ?? CheckTarget(call, table);
+            ?? CheckTarget(table);
         using var request = await JsonRequest.ReadOrRejectAsync(call, problem, WriteTable.MaxBodyLength);
         if (request is null)
         {
@@ -50,19 +50,13 @@ internal static class EnsureTable
         return call.EndJsonAsync(body, ResponseJson.Default.TableEnsuredBody);
     }
 
-    private static Problem? CheckTarget(Call call, string table) =>
-        (table, call.Options.Condition) switch
-        {
-            (TableNames.KeyValue, _) => Problem.Malformed(
+    private static Problem? CheckTarget(string table) =>
+        table == TableNames.KeyValue
+            ? Problem.Malformed(
                 "table",
                 "ensure does not apply to the built-in table kv, which always exists and has no columns or indexes"
-            ),
-            (_, { } header) => Problem.Malformed(
-                header,
-                $"{header} is not allowed on an ensure request, which applies to any revision of the table"
-            ),
-            _ => null,
-        };
+            )
+            : null;
 }
 
 [Described("The result of an ensure request: the table has the requested columns and indexes.", Name = "TableEnsured")]

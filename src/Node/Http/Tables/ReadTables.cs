@@ -13,17 +13,7 @@ internal static class ReadTables
         var problem =
             RowsRead.ReadRevision(in call.Query, out var revision)
             ?? ReadTime(in call.Query, revision, out at)
-            ?? call.Query.RejectUnknown("rev", "at")
-            ?? (
-                // A conditional header, such as If-Match.
-                call.Options.Condition
-                    is { } header
-                    ? Problem.Malformed(
-                        header,
-                        $"{header} is not allowed on the list of tables, because the list has no ETag"
-                    )
-                    : null
-            );
+            ?? call.Query.RejectUnknown("rev", "at");
         return problem is not null
             ? call.RejectAsync(problem)
             : ReadPath.RunAsync(call, new TableListing { Revision = revision, At = at });

@@ -14,7 +14,7 @@ internal static class Transact
 
     public static async ValueTask RespondAsync(Call call)
     {
-        var problem = call.Query.RejectUnknown() ?? RejectConditionHeader(call);
+        var problem = call.Query.RejectUnknown();
         using var request = await JsonRequest.ReadOrRejectAsync(call, problem, RequestBody.MaxLength);
         if (request is null)
         {
@@ -89,15 +89,6 @@ internal static class Transact
 
         return call.Api.Sites.Sessions.WaitAsync(call, tables);
     }
-
-    /// <summary>Rejects a header such as <c>If-Match</c>; null if the request has none.</summary>
-    private static Problem? RejectConditionHeader(Call call) =>
-        call.Options.Condition is { } header
-            ? Problem.Malformed(
-                header,
-                $"{header} is not allowed on a transaction: put the conditions in the transaction's body instead"
-            )
-            : null;
 
     /// <summary>
     /// The transaction is already applied, so its response waits for memory instead of being rejected.

@@ -30,7 +30,18 @@ public sealed partial class OptionReader
             }
         }
 
-        return isOn ? new OtlpOptions(ReadCollector(), ReadOtlpProtocol(), ReadSampleRatio()) : null;
+        var otlp = isOn ? new OtlpOptions(ReadCollector(), ReadOtlpProtocol(), ReadSampleRatio()) : null;
+        return IsSpecified("otlp-endpoint") || VariableAllowsOtlp() ? otlp : null;
+    }
+
+    /// <summary>Whether the variable that lists the exporters of traces is unset, or names OTLP.</summary>
+    private bool VariableAllowsOtlp()
+    {
+        var exporters = ((string?)_environment["OTEL_TRACES_EXPORTER"] ?? "").Split(
+            ',',
+            StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries
+        );
+        return exporters.Length == 0 || exporters.Contains("otlp", StringComparer.OrdinalIgnoreCase);
     }
 
     private OtlpProtocol? ReadOtlpProtocol()

@@ -9,8 +9,8 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Platform.Tracing;
 
 /// <summary>
-/// The exporter's HTTP client, with the certificates that OpenTelemetry's variables name. The library's own client
-/// would request the URLs in them, and delay the node's start meanwhile.
+/// The exporter's HTTP client, with the headers and certificates that OpenTelemetry's variables name. The library's
+/// own client would request the URLs in the certificates, and delay the node's start meanwhile.
 /// </summary>
 internal static class CollectorClient
 {
@@ -28,7 +28,13 @@ internal static class CollectorClient
             handler.SslOptions.ClientCertificateContext = ReadOwn(file, FileOf("CLIENT_KEY") ?? file);
         }
 
-        return new HttpClient(handler) { Timeout = timeout };
+        var client = new HttpClient(handler) { Timeout = timeout };
+        foreach (var (name, value) in TraceVariables.Headers(Environment.GetEnvironmentVariable))
+        {
+            _ = client.DefaultRequestHeaders.TryAddWithoutValidation(name, value);
+        }
+
+        return client;
     }
 
     /// <summary>Why the files that the variables name prevent a start; null if they don't.</summary>

@@ -121,6 +121,12 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
 
         protected override void OnEventWritten(EventWrittenEventArgs eventData)
         {
+            // The end of the retries would hide the failure that caused them.
+            if (eventData.EventName == "RetryDeadlineExceeded")
+            {
+                return;
+            }
+
             var arguments = eventData.Payload?.ToArray() ?? [];
             var text =
                 eventData.Message is { } form && arguments.Length > 0

@@ -51,6 +51,9 @@ internal sealed class TraceExport : IDisposable
         exporter.HttpClientFactory = () =>
             CollectorClient.Create(TimeSpan.FromMilliseconds(exporter.TimeoutMilliseconds));
 
+        // OTLP requires retries of transient failures, which the library makes only if this variable is set.
+        Environment.SetEnvironmentVariable("OTEL_DOTNET_EXPERIMENTAL_OTLP_RETRY", "in_memory");
+
         var queue = new BatchExportActivityProcessorOptions();
         var watch = new ExportWatch(exporter.Endpoint, queue.MaxQueueSize, log, time);
         var builder = Sdk.CreateTracerProviderBuilder()

@@ -7,11 +7,23 @@ namespace RaftCluster.Node.Platform.Tracing;
 
 /// <summary>
 /// Applies OpenTelemetry's variables for traces, <c>OTEL_EXPORTER_OTLP_TRACES_*</c>, which override those for all
-/// signals. The library itself reads the latter.
+/// signals. The library itself reads most of the latter.
 /// </summary>
 internal static class TraceVariables
 {
-    private const string Prefix = "OTEL_EXPORTER_OTLP_TRACES_";
+    private const string GeneralPrefix = "OTEL_EXPORTER_OTLP_";
+    private const string Prefix = GeneralPrefix + "TRACES_";
+
+    /// <summary>The headers for the collector, from a list such as <c>a=1,b=x%2Cy</c>.</summary>
+    public static IEnumerable<(string Name, string Value)> Headers(Func<string, string?> variable)
+    {
+        var list = variable(Prefix + "HEADERS") is { Length: > 0 } own ? own : variable(GeneralPrefix + "HEADERS");
+        return (list ?? "")
+            .Split(',')
+            .Select(static pair => pair.Split('=', 2))
+            .Where(static parts => parts.Length == 2)
+            .Select(static parts => (parts[0].Trim(), Uri.UnescapeDataString(parts[1]).Trim()));
+    }
 
     /// <summary>
     /// Applies the variables to an exporter. Invalid values are ignored, as OpenTelemetry's specification requires.
@@ -19,20 +31,25 @@ internal static class TraceVariables
     /// <param name="variable">The value of a variable; null when there is none.</param>
     public static void Apply(OtlpExporterOptions exporter, Func<string, string?> variable)
     {
-        switch (variable(Prefix + "PROTOCOL")?.Trim())
+        foreach (var prefix in (string[])[GeneralPrefix, Prefix])
         {
-            case "grpc":
-                exporter.Protocol = OtlpExportProtocol.Grpc;
-                break;
-            case "http/protobuf":
-                exporter.Protocol = OtlpExportProtocol.HttpProtobuf;
-                break;
+            exporter.Protocol = variable(prefix + "PROTOCOL")?.Trim().ToUpperInvariant() switch
+            {
+                "GRPC" => OtlpExportProtocol.Grpc,
+                // The library can't write JSON. A collector takes protobuf at the same address.
+                "HTTP/PROTOBUF" or "HTTP/JSON" => OtlpExportProtocol.HttpProtobuf,
+                _ => exporter.Protocol,
+            };
+            exporter.Compression = variable(prefix + "COMPRESSION")?.Trim().ToUpperInvariant() switch
+            {
+                "GZIP" => OtlpExportCompression.GZip,
+                "NONE" => OtlpExportCompression.None,
+                _ => exporter.Compression,
+            };
         }
 
-        if (variable(Prefix + "HEADERS") is { Length: > 0 } headers)
-        {
-            exporter.Headers = headers;
-        }
+        // The library would decode the list before it splits it, and so end a value at %2C. See Headers.
+        exporter.Headers = null;
 
         if (
             int.TryParse(variable(Prefix + "TIMEOUT"), NumberStyles.None, CultureInfo.InvariantCulture, out var timeout)

@@ -14,10 +14,7 @@ internal static class SendBackup
 
     public static async ValueTask RespondAsync(Call call)
     {
-        if (
-            (ReadSince(call, out var since) ?? call.Query.RejectUnknown(Since) ?? CheckOptions(call.Options)) is
-            { } error
-        )
+        if ((ReadSince(call, out var since) ?? call.Query.RejectUnknown(Since)) is { } error)
         {
             await call.RejectAsync(error);
             return;
@@ -78,10 +75,4 @@ internal static class SendBackup
         since = Numbers.Read(text, min: 0, max: long.MaxValue);
         return since is null ? Problem.Malformed(Since, "since must be a revision number (an integer)") : null;
     }
-
-    /// <summary>Rejects a conditional header, such as <c>If-Match</c>.</summary>
-    private static Problem? CheckOptions(RequestOptions options) =>
-        options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} applies only to a single row; a backup has no entity tag")
-            : null;
 }

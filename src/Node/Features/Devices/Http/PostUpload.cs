@@ -40,22 +40,12 @@ internal static class PostUpload
         return call.EndJsonAsync(UploadResultBody.Of(upload), UploadJson.Default.UploadResultBody);
     }
 
-    /// <summary>
-    /// Rejects the headers that make no sense for devices: <c>If-Match</c> or <c>If-None-Match</c>, and the durability
-    /// <c>leader</c>. Returns null if there is none.
-    /// </summary>
-    public static Problem? RejectHeaders(RequestOptions options)
-    {
-        if (options.Condition is { } header)
-        {
-            return Problem.Malformed(header, $"{header} is not allowed on an upload: set base on each row instead");
-        }
-
-        return options.Durability == Durability.Leader
+    /// <summary>Rejects the durability <c>leader</c>, which makes no sense for devices.</summary>
+    public static Problem? RejectHeaders(RequestOptions options) =>
+        options.Durability == Durability.Leader
             ? Problem.Malformed(
                 HeaderNames.Durability,
                 "Raft-Durability can't be leader: an upload's response is sent only after it is committed"
             )
             : null;
-    }
 }

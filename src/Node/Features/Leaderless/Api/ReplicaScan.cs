@@ -44,7 +44,7 @@ internal sealed class ReplicaScan(
         RowFilter? filter = null;
         var problem =
             RequestAccess.CheckRead(request, table.Name, query.Range)
-            ?? RejectUnsupportedOptions(request, query)
+            ?? RejectUnsupportedOptions(query)
             ?? BindFilter(query, table, out filter);
         var scan = new ReplicaScan(request, table, query, options, filter);
         problem ??= await scan.FetchAsync();
@@ -175,22 +175,15 @@ internal sealed class ReplicaScan(
         return bytes;
     }
 
-    /// <summary>Rejects a read at an earlier revision, and a condition such as <c>If-Match</c>.</summary>
-    private static Problem? RejectUnsupportedOptions(RequestContext request, RangeQuery query)
+    /// <summary>Rejects a read at an earlier revision, and one by an index.</summary>
+    private static Problem? RejectUnsupportedOptions(RangeQuery query)
     {
         if (query.Revision is not null)
         {
             return TableChecks.NoHistory();
         }
 
-        if (query.Index is { } index)
-        {
-            return IndexChecks.Absent(query.Table, index);
-        }
-
-        return request.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} applies only to a single row; a range has no entity tag")
-            : null;
+        return query.Index is { } index ? IndexChecks.Absent(query.Table, index) : null;
     }
 
     /// <summary>Builds the filter from the query's <c>where</c> clauses; returns their error, or null.</summary>

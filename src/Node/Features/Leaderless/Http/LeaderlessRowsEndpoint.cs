@@ -39,9 +39,7 @@ internal static class LeaderlessRowsEndpoint
         var revision = call.Api.Store.Applied.Revision;
         call.SetHeaders(StatusCodes.Status200OK, revision);
         call.Response.Headers.XContentTypeOptions = "nosniff";
-        var isNdjson = call
-            .Request.Headers.Accept.ToString()
-            .Contains("application/x-ndjson", StringComparison.OrdinalIgnoreCase);
+        var isNdjson = AcceptHeader.PrefersLines(call.Request);
         call.Response.ContentType = isNdjson ? "application/x-ndjson" : "application/json";
         if (call.IsHead)
         {

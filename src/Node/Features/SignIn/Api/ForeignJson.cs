@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using System.Text.Unicode;
 using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Features.SignIn;
@@ -19,12 +20,24 @@ internal static partial class ForeignJson
     /// </remarks>
     public static JsonElement? Parse(ReadOnlySpan<byte> utf8)
     {
-        // Latin-1 maps each byte to one character and back.
-        var text = Encoding.Latin1.GetString(utf8.StartsWith(Encoding.UTF8.Preamble) ? utf8[3..] : utf8);
-        var repaired = Encoding.Latin1.GetBytes(
-            Escapes().Replace(text, static escape => escape.Groups["half"].Success ? @"\u001a" : escape.Value)
-        );
+        var repaired = Repair(utf8);
         return StrictJson.Check(repaired) is null ? JsonElement.Parse(repaired, StrictJson.Options) : null;
+    }
+
+    /// <summary>
+    /// Parses a document that the provider itself has served; null if it is not JSON. Of a repeated member the last
+    /// counts, as RFC 7517 allows.
+    /// </summary>
+    public static JsonElement? ParseDocument(ReadOnlySpan<byte> utf8)
+    {
+        try
+        {
+            return Utf8.IsValid(utf8) ? JsonElement.Parse(Repair(utf8), StrictJson.Options) : null;
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
     }
 
     /// <summary>A member; null if it is missing, or the value is not an object.</summary>
@@ -34,6 +47,15 @@ internal static partial class ForeignJson
     /// <summary>A member that is a string; otherwise null.</summary>
     public static string? Text(this JsonElement json, string name) =>
         json.Member(name) is { ValueKind: JsonValueKind.String } text ? text.GetString() : null;
+
+    private static byte[] Repair(ReadOnlySpan<byte> utf8)
+    {
+        // Latin-1 maps each byte to one character and back.
+        var text = Encoding.Latin1.GetString(utf8.StartsWith(Encoding.UTF8.Preamble) ? utf8[3..] : utf8);
+        return Encoding.Latin1.GetBytes(
+            Escapes().Replace(text, static escape => escape.Groups["half"].Success ? @"\u001a" : escape.Value)
+        );
+    }
 
     // Matches an escaped backslash or a complete surrogate pair, which both stay, or else a lone surrogate ("half").
     [GeneratedRegex(@"\\(\\|u[dD][89abAB]\w\w\\u[dD][c-fC-F]\w\w|(?<half>u[dD][89a-fA-F]\w\w))")]

@@ -107,12 +107,20 @@ internal sealed record IssuerDefinition(
     public bool FetchesLike(IssuerDefinition other) =>
         (Keys, other.Keys) is (null, null) && (Iss, KeysUrl) == (other.Iss, other.KeysUrl);
 
-    /// <summary>Writes its members as they were specified.</summary>
+    /// <summary>Writes its members as they were specified, but its keys in the form of <see cref="JwkForm"/>.</summary>
     public void WriteMembers(Utf8JsonWriter json)
     {
         foreach (var member in Json.EnumerateObject().Where(static member => !_readOnlyMembers.Contains(member.Name)))
         {
-            Write(json, member, isLimit: false);
+            if (Keys is not null && member.NameEquals("keys"))
+            {
+                json.WritePropertyName("keys");
+                JwkForm.WriteSet(json, member.Value);
+            }
+            else
+            {
+                Write(json, member, isLimit: false);
+            }
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -131,9 +132,19 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
                 );
             }
 
+            // The handler removes the encodings that it has undone.
+            if (response.Content.Headers.ContentEncoding.FirstOrDefault(static name => name != "identity") is { } other)
+            {
+                throw Failed($"the response has the Content-Encoding {Jwt.Quote(other)}, which is not supported");
+            }
+
             await response.Content.LoadIntoBufferAsync(MaxResponseLength, limit);
-            return ForeignJson.Parse(await response.Content.ReadAsByteArrayAsync(limit))
+            return ForeignJson.ParseDocument(await response.Content.ReadAsByteArrayAsync(limit))
                 ?? throw Failed("the response is not JSON");
+        }
+        catch (InvalidDataException)
+        {
+            throw Failed("the response's compressed data is corrupt");
         }
         catch (Exception failed)
             when (failed is HttpRequestException or IOException or SocketException or OperationCanceledException)
@@ -164,6 +175,7 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
     private SocketsHttpHandler CreateHandler(string? ca, CancellationToken limit)
     {
         var handler = OutboundHttp.CreateHandler((context, _) => _guard.ConnectAsync(context, time, limit));
+        handler.AutomaticDecompression = DecompressionMethods.GZip | DecompressionMethods.Deflate;
         handler.ActivityHeadersPropagator = null;
         handler.SslOptions.CertificateChainPolicy = LocalTls.Policy(ca is null ? null : ReadAuthorities(ca));
         return handler;

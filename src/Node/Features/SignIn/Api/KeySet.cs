@@ -50,8 +50,9 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
 
         List<SigningKey> keys = [];
         List<string> errors = [];
-        foreach (var jwk in list.EnumerateArray())
+        foreach (var listed in list.EnumerateArray())
         {
+            var jwk = JwkForm.Of(listed);
             if (IsSecret(jwk))
             {
                 return new ValidationError("", "has a private or symmetric key: only public keys belong here");

@@ -57,10 +57,7 @@ internal static class IssuerEndpoint
     /// </summary>
     public static async ValueTask PutAsync(Call call)
     {
-        var problem =
-            ReadName(call, out var name)
-            ?? CheckOptions(call, takesIfMatch: true)
-            ?? IssuerWrite.CheckCaller(call.Caller);
+        var problem = ReadName(call, out var name) ?? CheckOptions(call) ?? IssuerWrite.CheckCaller(call.Caller);
         using var request = await JsonRequest.ReadOrRejectAsync(call, problem, MaxBodyLength);
         if (request is null)
         {
@@ -100,14 +97,10 @@ internal static class IssuerEndpoint
         return NodeName.IsValid(name) ? null : Problem.Malformed("name", $"an issuer's name must have {NodeName.Form}");
     }
 
-    private static Problem? CheckOptions(Call call, bool takesIfMatch = false) =>
+    private static Problem? CheckOptions(Call call) =>
         call.Query.RejectUnknown()
         ?? call.Options switch
         {
-            { Condition: { } header } when !(takesIfMatch && header == HeaderNames.IfMatch) => Problem.Malformed(
-                header,
-                "an issuer supports only the condition If-Match, and only in a PUT"
-            ),
             { Durability: Durability.Leader } => Problem.Malformed(
                 HeaderNames.Durability,
                 "Raft-Durability must be quorum or all for a change of an issuer"

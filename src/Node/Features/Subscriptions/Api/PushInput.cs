@@ -77,7 +77,10 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
         var key = secret is null ? null : PushSecrets.ParseKey(secret);
         if (secret is not null && key is null)
         {
-            reader.Fail("secret", $"must be {PushSecrets.Form}; omit it to have one generated");
+            reader.Fail(
+                "secret",
+                $"must be {PushSecrets.Form}: {PushSecrets.FaultOf(secret)}; omit it to have one generated"
+            );
         }
 
         return key;

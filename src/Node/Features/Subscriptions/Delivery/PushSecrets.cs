@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Security.Cryptography;
 using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
@@ -53,6 +54,20 @@ internal sealed record PushSecrets(
             && length >= 24
             ? key[..length]
             : null;
+    }
+
+    /// <summary>Says why <see cref="ParseKey"/> has rejected a secret.</summary>
+    public static string FaultOf(string secret)
+    {
+        if (!secret.StartsWith(Prefix, StringComparison.Ordinal))
+        {
+            return $"it does not begin with {Prefix}";
+        }
+
+        var text = secret[Prefix.Length..];
+        return Convert.TryFromBase64String(text, new byte[text.Length], out var length)
+            ? $"it has {length} bytes"
+            : Base64Fault.Of(text);
     }
 
     /// <summary>Reads a subscription's secrets; null when it has none.</summary>

@@ -243,11 +243,6 @@ internal static class SubscriptionCalls
         return call.Query.RejectUnknown()
             ?? call.Options switch
             {
-                // Condition is the name of the request's conditional header, such as If-Match.
-                { Condition: { } header } when call.IsWrite => Problem.Malformed(
-                    header,
-                    $"{header} applies only to rows; a subscription has no entity tag"
-                ),
                 { Durability: Durability.Leader } when call.IsWrite => Problem.Malformed(
                     HeaderNames.Durability,
                     "Raft-Durability must be quorum or all for a subscription, so that its progress can't be lost"

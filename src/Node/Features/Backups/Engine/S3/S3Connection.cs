@@ -9,6 +9,7 @@ using Amazon.S3;
 using Amazon.SecurityToken;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
 
 namespace RaftCluster.Node.Features.Backups.S3;
 
@@ -102,9 +103,19 @@ internal sealed partial class S3Connection : IDisposable
         {
             var pause = _firstRetryDelay * attempt * attempt;
             using var limit = new TimeLimit(timeout, _time, token);
+            var lacksCredentials = Options.IsAmbient;
             try
             {
-                var response = await send(_client.Value, () => limit.CancelAfter(timeout), limit.Token);
+                var client = _client.Value;
+                if (lacksCredentials)
+                {
+                    // The request would get them too, but a failure of their source would look like the bucket's.
+                    var source = await DefaultAWSCredentialsIdentityResolver.GetCredentialsAsync(client.Config);
+                    _ = await source.GetCredentialsAsync().WaitAsync(limit.Token);
+                    lacksCredentials = false;
+                }
+
+                var response = await send(client, () => limit.CancelAfter(timeout), limit.Token);
                 S3Responses.Check(response);
                 (_hasSucceeded, _hasGivenUp, Outage) = (true, false, null);
                 return response;
@@ -114,8 +125,10 @@ internal sealed partial class S3Connection : IDisposable
                 // The SDK throws many types for a broken response, also those of XML and of number formats.
                 token.ThrowIfCancellationRequested();
                 var isTimeout = limit.IsCancellationRequested;
-                var error = isTimeout
-                    ? new IOException($"{address}: no progress for {Duration.Format(timeout)} (at {_server})")
+                var error =
+                    lacksCredentials ? CredentialsError(address, failure, isTimeout)
+                    : isTimeout
+                        ? new IOException($"{address}: no progress for {Duration.Format(timeout)} (at {_server})")
                     : Translate(address, failure);
                 if (IsPermanent(failure))
                 {
@@ -198,6 +211,18 @@ internal sealed partial class S3Connection : IDisposable
                 ErrorCode: not ("RequestTimeout" or "RequestTimeTooSkewed" or "BadDigest")
             };
 
+    private static IOException CredentialsError(string address, Exception failure, bool isTimeout)
+    {
+        List<string> causes = [];
+        for (var cause = failure; cause is not null; cause = cause.InnerException)
+        {
+            causes.Add(OneLine.Of(cause));
+        }
+
+        var reason = isTimeout ? "it does not respond" : string.Join(": ", causes.Distinct());
+        return new IOException($"{address}: the source of the AWS credentials, such as STS, has failed: {reason}");
+    }
+
     private IOException Translate(string address, Exception failure) =>
         failure switch
         {
@@ -246,6 +271,9 @@ internal sealed partial class S3Connection : IDisposable
             config.ServiceURL = endpoint.AbsoluteUri;
             config.AuthenticationRegion = options.Region;
             config.ForcePathStyle = !options.IsBucketInHost;
+            // Variables could turn these on for other programs. The SDK rejects both together with an endpoint.
+            config.UseDualstackEndpoint = false;
+            config.UseFIPSEndpoint = false;
         }
         else
         {
