@@ -15,6 +15,9 @@ public static class EntryFormats
     /// <summary>The transaction with which a restore or a recovery skips revisions.</summary>
     public const byte RevisionGaps = 11;
 
+    /// <summary>The operators in, prefix and contains, in a condition or in a subscription's filter.</summary>
+    public const byte ColumnOperators = 11;
+
     /// <summary>From this state version on, a quoted idempotency key's outcome is stored without the quotes.</summary>
     public const byte UnquotedKeys = 11;
 

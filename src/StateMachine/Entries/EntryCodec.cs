@@ -82,7 +82,7 @@ public static class EntryCodec
     /// The transaction exceeds a limit that the caller should have checked.
     /// </exception>
     public static byte[] EncodeTransaction(Transaction transaction) =>
-        EncodeTransactionWithFormat(minFormat: 0, transaction);
+        EncodeTransactionWithFormat(FormatOfConditions(transaction), transaction);
 
     /// <summary>
     /// Encodes a transaction that needs a state version above the floor. A leader rejects it until the upgrade is
@@ -117,6 +117,7 @@ public static class EntryCodec
     public static byte[] EncodeTransaction(Clearing clearing)
     {
         var writer = StartWithLengthPlaceholder();
+        WriteLater(writer, FormatOfConditions(clearing.First));
         writer.U8((byte)CommandKind.Clear);
         ClearingCodec.Write(writer, clearing);
         return WithLength(writer);
@@ -406,6 +407,12 @@ public static class EntryCodec
         BinaryPrimitives.WriteUInt32LittleEndian(transaction, (uint)(transaction.Length - LengthPrefix));
         return transaction;
     }
+
+    // Nested transactions come only from etcd's API, which has no conditions on columns.
+    private static byte FormatOfConditions(Transaction transaction) =>
+        transaction.If.Any(static condition => condition.Comparison.IsColumnOnly())
+            ? EntryFormats.ColumnOperators
+            : (byte)0;
 
     private static void WriteLater(ByteWriter writer, byte minFormat)
     {
