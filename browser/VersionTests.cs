@@ -33,7 +33,6 @@ public sealed class VersionTests
         await stage.SaysAsync("Saved as revision 7");
         Assert.Equal(first, await stage.GetAsync("web"));
 
-        await stage.PressAsync("Look for versions from before a delete");
         await Expect(versions).ToHaveCountAsync(5);
         await stage.SendAsync(HttpMethod.Post, "/v1/compact", """{"revision":7}""");
         await stage.PressAsync("Reload");

@@ -1,12 +1,12 @@
-// A row's earlier versions, each with what it changed. They are read backwards, one revision before the other.
+// A row's earlier versions, each with what it changed.
 
-import { exact, rowPath, rowsPath, send, whole } from './api.js';
+import { pathOf, send, tablePath, whole } from './api.js';
 import { difference } from './diff.js';
 import { h } from './dom.js';
 import { moment, number } from './format.js';
-import { plain, treeOrNull } from './json.js';
+import { plain, tree, treeOrNull } from './json.js';
 import { action, badge, button, failureNotice, muted } from './parts.js';
-import { fetchRow, readable } from './stored.js';
+import { readable } from './stored.js';
 
 const PAGE = 10;
 
@@ -18,8 +18,7 @@ export function historyPanel(table, key, pageSignal, bringBack) {
     { class: 'buttons', 'aria-live': 'polite' },
     button('Show the history', () => begin()),
   );
-  const feed = `/v1/changes?${new URLSearchParams({ table, prefix: key })}`;
-  let [reading, deletes] = [null, null];
+  let reading = null;
   return {
     element: h('section', { class: 'panel', id: 'history' }, h('h2', {}, 'History'), list, foot),
     reload: () => reading && begin(),
@@ -27,107 +26,64 @@ export function historyPanel(table, key, pageSignal, bringBack) {
 
   function begin() {
     reading?.abort();
-    [reading, deletes] = [new AbortController(), null];
+    reading = new AbortController();
     list.replaceChildren();
-    more(null, true);
+    more([], null);
   }
 
   /**
-   * Shows the versions up to a revision; null for the newest. Looking for a delete reads the whole feed, so it must be
-   * wanted.
+   * Shows the next versions. Each needs the one before it, so one more is read, and `waiting` for the next time.
+   * @param upTo the revision to read up to; null for the newest
    */
-  async function more(upTo, searches) {
+  async function more(waiting, upTo) {
     const signal = AbortSignal.any([pageSignal, reading.signal]);
-    const at = async revision =>
-      revision !== null && revision < 1n
-        ? null
-        : fetchRow(rowPath(table, key) + (revision === null ? '' : `?rev=${revision}`), signal);
     const pressed = foot.querySelector('button');
     if (pressed?.ariaDisabled && list.children.length > 0) {
       return;
     }
     pressed?.setAttribute('aria-disabled', 'true');
     try {
-      let row = await at(upTo);
-      for (let count = 0; count < PAGE; count++) {
-        if (row === null && !(searches && count === 0) && deletes === null) {
-          return foot.replaceChildren(button('Look for versions from before a delete', () => more(upTo, true)));
-        }
-        const revision = row ? BigInt(row.revision) : await lastDelete(upTo, signal);
-        if (revision === null) {
-          return foot.replaceChildren(muted('The retained history has nothing older.'));
-        }
-        upTo = revision - 1n;
-        const before = await at(upTo).catch(failure => (failure.status === 410 ? undefined : Promise.reject(failure)));
-        list.append(entry(revision, row, before, signal));
-        if (before === undefined) {
-          return foot.replaceChildren(muted('Older history has been compacted.'));
-        }
-        row = before;
-      }
-      foot.replaceChildren(button('Older versions', () => more(upTo, false)));
+      const versions = [...waiting];
+      let page = { next: upTo };
+      do {
+        page = await readPage(page.next, PAGE + 1 - versions.length, signal);
+        versions.push(...page.items);
+      } while (page.next && versions.length <= PAGE);
+      const shown = page.next ? versions.slice(0, -1) : versions;
+      shown.forEach((version, at) => list.append(entry(version, versions[at + 1])));
+      foot.replaceChildren(
+        page.next
+          ? button('Older versions', () => more(versions.slice(-1), page.next))
+          : muted(page.oldestRevision > 1 ? 'Older history has been compacted.' : 'The history has nothing older.'),
+      );
     } catch (failure) {
       if (!signal.aborted) {
         foot.replaceChildren(
           failureNotice(failure),
-          button('Try again', () => more(upTo, searches)),
+          button('Try again', () => (failure.status === 410 ? begin() : more(waiting, upTo))),
         );
       }
     }
   }
 
-  async function lastDelete(upTo, signal) {
-    if (deletes === null) {
-      const found = [];
-      const newest =
-        upTo ??
-        BigInt(
-          (
-            await exact('GET', `${rowsPath(table)}?${new URLSearchParams({ prefix: key, keys: true, limit: 1 })}`, {
-              signal,
-            })
-          ).revision,
-        );
-      for (let from = 1n; from <= newest;) {
-        try {
-          const answer = await send('GET', `${feed}&op=delete&wait=200ms&from=${from}`, {
-            signal,
-            headers: { Accept: 'application/json' },
-          });
-          const { events = [], next = answer.headers.get('Raft-Next') } = plain(
-            (await whole(answer, 'text', signal)) || '{}',
-          );
-          found.push(
-            ...events
-              .filter(event => event.changes?.some(change => change.key === key))
-              .map(event => BigInt(event.revision)),
-          );
-          from = BigInt(next);
-        } catch (failure) {
-          if (failure.status !== 410 || failure.problem.oldestRevision < from) {
-            throw failure;
-          }
-          from = failure.problem.oldestRevision > from ? BigInt(failure.problem.oldestRevision) : from + 1n;
-        }
-      }
-      deletes = found;
-    }
-    return deletes.findLast(revision => upTo === null || revision <= upTo) ?? null;
+  async function readPage(upTo, limit, signal) {
+    const path = `${pathOf(`${tablePath(table)}/history`, key)}?limit=${limit}${upTo ? `&rev=${upTo}` : ''}`;
+    const text = await whole(await send('GET', path, { signal }), 'text', signal);
+    const page = plain(text);
+    const nodes = tree(text).members.get('items').items;
+    const items = page.items.map((item, at) => ({
+      ...item,
+      raw: bytesOf(item, nodes[at].members.get('value')),
+      type: item.contentType ?? '',
+    }));
+    return { ...page, items };
   }
 
-  /** `before` is null where there was no row, and undefined where nobody knows. */
-  function entry(revision, row, before, signal) {
+  /** `before` is undefined if the history has nothing older. */
+  function entry(version, before) {
     const isNewest = list.children.length === 0;
-    const time = h('time', { class: 'muted' });
-    timeOf(revision, signal).then(
-      at => {
-        time.textContent = at ? moment(at) : '';
-      },
-      () => {
-        /* The feed no longer has it. */
-      },
-    );
-    const [old, fresh] = [before, row].map(each => (each ? textOf(each) : null));
+    const { revision, at, raw, type } = version;
+    const old = version.op !== 'insert' && before?.raw ? before : null;
     return h(
       'li',
       {},
@@ -135,34 +91,30 @@ export function historyPanel(table, key, pageSignal, bringBack) {
         'div',
         { class: 'when' },
         h('strong', {}, `Revision ${number(revision)}`),
-        kindOf(row, before),
-        isNewest && row && badge('current'),
-        time,
+        kindOf(version),
+        isNewest && raw && badge('current'),
+        h('time', { class: 'muted' }, at && moment(at)),
         h(
           'span',
           { class: 'acts' },
-          row && !isNewest && action('Bring back …', `revision ${revision}`, () => bringBack(row)),
+          raw && !isNewest && action('Bring back …', `revision ${revision}`, () => bringBack(version)),
         ),
       ),
-      row &&
-        before &&
-        row.type !== before.type &&
-        h('p', { class: 'muted' }, `Content type: ${before.type || 'none'} → ${row.type || 'none'}`),
-      difference(old, fresh),
+      raw &&
+        old &&
+        type !== old.type &&
+        h('p', { class: 'muted' }, `Content type: ${old.type || 'none'} → ${type || 'none'}`),
+      difference(old && textOf(old), raw && textOf(version)),
     );
   }
+}
 
-  /** Only the feed knows when a revision was made. */
-  async function timeOf(revision, signal) {
-    const answer = await send('GET', `${feed}&from=${revision}`, {
-      signal,
-      headers: { Accept: 'application/x-ndjson' },
-    });
-    const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
-    const { value } = await reader.read();
-    await reader.cancel();
-    return value?.match(new RegExp(`"revision":${revision},[^[]*?"at":"([^"]+)"`))?.[1];
+/** The value of a version; null for a delete. The tree keeps all digits of a row's numbers. */
+function bytesOf({ value64 }, node) {
+  if (value64 !== undefined) {
+    return Uint8Array.from(atob(value64), letter => letter.charCodeAt(0));
   }
+  return node ? new TextEncoder().encode(node.string ?? node.text) : null;
 }
 
 function textOf({ raw }) {
@@ -170,9 +122,9 @@ function textOf({ raw }) {
   return ['object', 'array'].includes(treeOrNull(text)?.type) ? readable(raw, true) : text;
 }
 
-function kindOf(row, before) {
-  if (row === null) {
-    return badge('deleted', 'bad');
+function kindOf({ op, expired }) {
+  if (op === 'delete') {
+    return badge(expired ? 'expired' : 'deleted', 'bad');
   }
-  return before === null || row.version === '1' ? badge('created', 'good') : badge('changed', 'accent');
+  return op === 'insert' ? badge('created', 'good') : badge('changed', 'accent');
 }

@@ -77,7 +77,7 @@ export function mount(root, { parts: [stated], query }) {
   function begin() {
     const typed = table === 'kv' ? '' : where.value.trim();
     const [index, isDescending] = [order.value, descending.checked];
-    folders.disabled = Boolean(typed || index || isDescending);
+    folders.disabled = Boolean(typed || index);
     asked = {
       table,
       prefix: prefix.value,
@@ -158,7 +158,7 @@ export function mount(root, { parts: [stated], query }) {
         // A token for some rows alone may be refused the list of tables.
         definition ??= await define(signal).catch(failure => (failure.status === 403 ? {} : Promise.reject(failure)));
         asked.filters = filtersOf(asked.typed, definition.columns);
-        const found = await listPage({ ...asked, hasRevisions: !definition.leaderless }, pages.at, signal);
+        const found = await listPage(asked, pages.at, signal);
         list.replaceChildren(found.entries.length === 0 ? h('div', { class: 'empty' }, nothing(found)) : sheet(found));
         pages.show(found.next);
         if (!summary.hasChildNodes() && (found.entries.length > 0 || asked.filters.length > 0)) {
@@ -255,14 +255,14 @@ export function mount(root, { parts: [stated], query }) {
   }
 
   function sheet({ entries, revision }) {
-    const rows = entries.filter(entry => entry.folder === undefined);
+    const rows = entries.filter(entry => !entry.folder);
     const columns = columnsOf(rows);
     const here = asked.hasFolders ? folderOf(asked.prefix) : '';
     const counts = [
       rows.length < entries.length && many(entries.length - rows.length, 'folder'),
       rows.length > 0 && many(rows.length, 'row'),
     ];
-    const folderLine = ({ folder }) =>
+    const folderLine = folder =>
       h(
         'tr',
         { class: 'folder' },
@@ -273,7 +273,10 @@ export function mount(root, { parts: [stated], query }) {
             'div',
             { class: 'named' },
             svg('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: 'M2 5h7l2 3h11v12H2z' })),
-            h('a', { href: rowsLink(table, folder) }, visible(short(folder.slice(here.length), 1024))),
+            // A name that is not text can't be typed as a prefix. The list without folders shows its rows.
+            folder.key64
+              ? h('span', { class: 'key' }, short(keyText(folder), 1024))
+              : h('a', { href: rowsLink(table, folder.key) }, visible(short(folder.key.slice(here.length), 1024))),
           ),
         ),
       );
@@ -324,7 +327,7 @@ export function mount(root, { parts: [stated], query }) {
             columns.map(column => heading(column.name, column.index, column.class.includes('number'))),
           ),
         ),
-        h('tbody', {}, entries.filter(entry => entry.folder !== undefined).map(folderLine), rows.map(rowLine)),
+        h('tbody', {}, entries.filter(entry => entry.folder).map(folderLine), rows.map(rowLine)),
       ),
     );
   }
