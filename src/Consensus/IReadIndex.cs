@@ -4,8 +4,8 @@ namespace RaftCluster.Node.Consensus;
 public interface IReadIndex
 {
     /// <summary>
-    /// Confirms the leader (this node, or the one that this follower calls) with a round to a majority that starts
-    /// after this call. All callers that wait at the same moment share a round.
+    /// Confirms the leader (this node, or the one that this follower calls) by a majority that is in its term after
+    /// this call. All callers that wait at the same moment share a round.
     /// </summary>
     /// <returns>
     /// The log index that a linearizable read must wait for, and when the round began on this node's monotonic clock;

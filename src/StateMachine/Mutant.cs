@@ -133,6 +133,7 @@ public static class Mutant
         ForgetKeys,
         CountSnapshot,
         .. ReplicationMutants.OfAppends,
+        .. ReplicationMutants.OfReads,
         .. ReplicationMutants.OfPriorities,
         .. ReplicationMutants.OfDisks,
         ReplicationMutants.LeadAloneWhileNew,

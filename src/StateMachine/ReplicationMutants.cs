@@ -11,6 +11,12 @@ public static class ReplicationMutants
     /// <summary>A reply confirms the reads that began after its request was sent.</summary>
     public const string ConfirmByStaleReply = "confirm-by-stale-reply";
 
+    /// <summary>A follower's term confirms its read, although it and the leader are not a majority.</summary>
+    public const string ConfirmByAnyPair = "confirm-by-any-pair";
+
+    /// <summary>A node that has lost its disk confirms the leader by its term, before it has caught up.</summary>
+    public const string ConfirmWhileRebuilt = "confirm-while-rebuilt";
+
     /// <summary>A reply acknowledges all entries that were sent, not only those of its request.</summary>
     public const string CommitByStaleReply = "commit-by-stale-reply";
 
@@ -75,6 +81,9 @@ public static class ReplicationMutants
         HandOverToCutOff,
         LeadWithLowDisk,
     ];
+
+    /// <summary>The mutants in a follower's request for a read index.</summary>
+    public static readonly IReadOnlyList<string> OfReads = [ConfirmByAnyPair, ConfirmWhileRebuilt];
 
     /// <summary>The mutants in the handling of append requests and their replies.</summary>
     public static readonly IReadOnlyList<string> OfAppends =

@@ -35,6 +35,9 @@ internal sealed partial class RollbackDetector(
     /// </summary>
     public string? Reason => _loss is { } loss && progress.Applied.Reached < loss.Index ? loss.Why : null;
 
+    /// <summary>Whether this node was rolled back, and still lacks an entry or a term that it has lost.</summary>
+    public bool IsRecovering => Reason is not null || votes.Term < _floor.ForgottenTerm;
+
     /// <summary>
     /// Whether this node lacks a term or an entry that it was seen with, and is not being rebuilt anyway.
     /// </summary>

@@ -282,6 +282,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         )
         {
             Process = () => Core.Claim.Process,
+            ConfirmingTerm = () => Core.ConfirmingTerm,
             Members = () =>
                 Core.Callers.Current.Find(options.Self.Id) is { IsReplica: true }
                     ? Core.Forks.Own

@@ -152,7 +152,7 @@ internal sealed partial class PeerServer(
                 // Read indexes and proposals wait for a majority, and replicas' writes for the disk, so the next such
                 // request is read while this one still runs. Any other request must finish first, because the next may
                 // depend on it.
-                var response = RespondAsync(hello.From, hello.Channel, frame, connection.ConnectionClosed);
+                var response = RespondAsync(hello, frame, connection.ConnectionClosed);
                 var overlaps =
                     hello.Channel is PeerChannel.Questions or PeerChannel.Proposals or PeerChannel.CopyWrites;
                 await served.RespondAsync(overlaps ? response : new(await response));
@@ -426,14 +426,9 @@ internal sealed partial class PeerServer(
         );
     }
 
-    private async ValueTask<byte[]> RespondAsync(
-        string caller,
-        PeerChannel channel,
-        ReceivedFrame frame,
-        CancellationToken token
-    )
+    private async ValueTask<byte[]> RespondAsync(Frame.HelloBody hello, ReceivedFrame frame, CancellationToken token)
     {
-        var handler = Handler;
+        var (handler, caller, channel) = (Handler, hello.From, hello.Channel);
         switch (channel, frame.Kind)
         {
             case (PeerChannel.Votes, FrameKind.Vote):
@@ -442,10 +437,13 @@ internal sealed partial class PeerServer(
             case (PeerChannel.Questions, FrameKind.Confirm or FrameKind.RelayConfirm):
                 // A follower requests a read index. The default, index 0, tells it that this node can't confirm its
                 // leadership. The reply also carries this node's wall clock and the cluster time, by which the follower
-                // checks its own clock.
+                // checks its own clock. The body is the follower's term, which the previous release does not send.
+                var term = frame.Body.IsEmpty ? 0 : SpanReader.OfUntrusted(frame.Body.Span).I64();
+                var asker = new Asker(caller, hello.Process, term);
                 var isRelayed = frame.Kind == FrameKind.RelayConfirm;
                 var readIndex =
-                    await (isRelayed ? handler.RelayReadIndexAsync(token) : handler.ReadIndexAsync(token)) ?? default;
+                    await (isRelayed ? handler.RelayReadIndexAsync(token) : handler.ReadIndexAsync(asker, token))
+                    ?? default;
                 return Frame.Numbers(
                     FrameKind.ConfirmReply,
                     readIndex.Index,

@@ -51,8 +51,8 @@ internal sealed class PeerService(
         core.Elector.TakeOverAsync(term, token);
 
     // Without a read index, learners can't serve expired rows as fresh either.
-    ValueTask<ReadIndexReply?> IPeerHandler.ReadIndexAsync(CancellationToken token) =>
-        options.Measures.IsExpiryBlocked ? default : core.ReadIndexAsync(token);
+    ValueTask<ReadIndexReply?> IPeerHandler.ReadIndexAsync(Asker asker, CancellationToken token) =>
+        options.Measures.IsExpiryBlocked ? default : core.ReadIndexAsync(asker, token);
 
     async ValueTask<ReadIndexReply?> IPeerHandler.RelayReadIndexAsync(CancellationToken token) =>
         !options.Measures.IsExpiryBlocked

@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Consensus.Hosting;
 /// <summary>
 /// Creates, connects, starts and stops the components for elections, replication, read indexes and membership changes.
 /// It has no rows, snapshots or sockets, so the node and the simulations run the same core. "The library" is DotNext's
-/// Raft. RaftCore.Appends.cs receives the leader's entries.
+/// Raft. RaftCore.Appends.cs receives the leader's entries, and RaftCore.Reads.cs confirms followers' reads.
 /// </summary>
 internal sealed partial class RaftCore : IAsyncDisposable
 {
@@ -366,15 +366,6 @@ internal sealed partial class RaftCore : IAsyncDisposable
         var response = await ChangeUnlessPausedAsync(change, cancellation);
         _replacements.RecordJoin(before, change, response);
         return response;
-    }
-
-    /// <summary>Confirms this node's leadership for a follower's read; null when it can't.</summary>
-    public async ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token)
-    {
-        await KnownLeader.WaitForFirstCommitAsync(token);
-        return await LeaderIndex.GetAsync(token) is { } index
-            ? new ReadIndexReply(index, _storage.Log.LastIndex, Peers.Others.Count(static voter => voter.IsCatchingUp))
-            : null;
     }
 
     /// <summary>Starts to follow, and to take part in elections.</summary>

@@ -134,7 +134,7 @@ internal sealed partial class Scrubber(
         // Only the leader knows which nodes are being rebuilt.
         var confirmed = core.Raft.Leader?.Link is { } leader
             ? await FollowerReadIndex.GetAsync(leader, token)
-            : await core.ReadIndexAsync(token);
+            : await core.ReadIndexAsync(asker: null, token);
         return confirmed is { VotersCatchingUp: var catchingUp }
             && responses.Count(yes => yes) - catchingUp > core.Peers.VoterNames.Length / 2;
     }

@@ -212,6 +212,30 @@ internal sealed class Leadership(
         }
     }
 
+    /// <summary>
+    /// Confirms a follower's reads without a round, if it and this node are a majority. Both were in this term after
+    /// the reads began, so no later leader can have been elected before.
+    /// </summary>
+    /// <param name="committed">The commit index that the reads will wait for. The follower is told it at once.</param>
+    public bool TryConfirmWith(Asker asker, long committed)
+    {
+        // Only the process that a round would reach counts. A clone may ask while its original follows a later leader.
+        if (
+            asker.Term != term
+            || peers.Find(asker.Name) is not { Link: { } link } voter
+            || link.Process != asker.Process
+            || !quorum.IsMajorityWith(asker.Name)
+        )
+        {
+            return false;
+        }
+
+        voter.StreamIn(term)?.Want(read: 0, committed);
+
+        // Check this last, because a later leader may have replaced the voters in the log.
+        return !HasEnded;
+    }
+
     /// <summary>Completes the reads that a majority has confirmed, or fails all if the leadership has ended.</summary>
     public void CompleteReads()
     {

@@ -44,6 +44,19 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
         }
     }
 
+    /// <summary>Whether this node and one other are a majority of the voters.</summary>
+    public bool IsMajorityWith(string other)
+    {
+        var configuration = configurations.Newest(log).Configuration;
+        var areTwoEnough = configuration.Majority <= 2;
+#if CHAOS
+        areTwoEnough |= StateMachine.Mutant.Is(StateMachine.ReplicationMutants.ConfirmByAnyPair);
+#endif
+        return areTwoEnough
+            && configuration.Find(self) is { IsVoter: true }
+            && configuration.Find(other) is { IsVoter: true };
+    }
+
     /// <summary>
     /// The highest index that a majority has on disk, or will have once this node's own sync is done. Only entries of
     /// this leader's term are counted.

@@ -26,8 +26,8 @@ internal interface IPeerHandler
     /// <returns>The reason to decline; null when it campaigns.</returns>
     ValueTask<string?> TakeOverAsync(long term, CancellationToken token);
 
-    /// <summary>Confirms this node's leadership with a round to the majority; null when it can't.</summary>
-    ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token);
+    /// <summary>Confirms this node's leadership by a majority; null when it can't.</summary>
+    ValueTask<ReadIndexReply?> ReadIndexAsync(Asker asker, CancellationToken token);
 
     /// <summary>Gets a read index from the leader, for a read replica; null when it can't.</summary>
     ValueTask<ReadIndexReply?> RelayReadIndexAsync(CancellationToken token);

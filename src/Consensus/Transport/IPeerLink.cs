@@ -60,7 +60,10 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     ValueTask PrepareAsync(CancellationToken token);
 
-    /// <summary>Asks a leader to confirm its leadership with a round to the majority.</summary>
+    /// <summary>
+    /// Asks a leader to confirm its leadership by a majority. This node's term counts towards it. It is read during
+    /// this call, so the index serves only reads that began before.
+    /// </summary>
     /// <returns>The read index; null when the other node does not lead or can't confirm it now.</returns>
     /// <exception cref="PeerUnavailableException">There was no response.</exception>
     ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token);
@@ -155,9 +158,9 @@ internal readonly record struct AppendRequest(
 /// <param name="Index">The entry's index; 0 for none.</param>
 internal readonly record struct StateAt(long Index, Hash128 Hash);
 
-/// <summary>The result of a leader's confirmation round.</summary>
+/// <summary>The response of a leader that a majority has confirmed.</summary>
 /// <param name="Index">
-/// Its commit index before the round: a read that waits for it sees every acknowledged write.
+/// Its commit index after the request arrived: a read that waits for it sees every acknowledged write.
 /// </param>
 /// <param name="VotersCatchingUp">How many voters are being rebuilt or get a snapshot.</param>
 internal readonly record struct ReadIndexReply(long Index, long LastIndex, long VotersCatchingUp = 0);

@@ -16,6 +16,9 @@ internal readonly record struct PeerIdentity(
 {
     public Func<ProcessStamp> Process { get; init; } = static () => ProcessStamp.Unknown;
 
+    /// <summary>Returns the <see cref="Asker.Term"/> of a request for a read index.</summary>
+    public Func<long> ConfirmingTerm { get; init; } = static () => 0;
+
     /// <summary>Called with the message when another node reports that a different process has this name.</summary>
     public Func<MembersReport, string, ValueTask> OnDuplicate { get; init; } = static (_, _) => default;
 

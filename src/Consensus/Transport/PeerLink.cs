@@ -37,6 +37,7 @@ internal sealed class PeerLink : IPeerLink
     // Compares the clock readings in replies with this machine's clock, to detect skew.
     private readonly PeerClocks _clocks;
     private readonly string _to;
+    private readonly Func<long> _confirmingTerm;
 
     // What the other node reported in its last handshake; 0 before the first.
     private volatile int _stateVersion;
@@ -45,6 +46,7 @@ internal sealed class PeerLink : IPeerLink
     {
         _to = to.Id;
         _clocks = clocks;
+        _confirmingTerm = identity.ConfirmingTerm;
         // Route returns the member's peer address, or that of a proxy in between.
         to = to with
         {
@@ -182,19 +184,20 @@ internal sealed class PeerLink : IPeerLink
     /// <summary>
     /// Requests a read index from the leader. Returns null if the other node does not lead, or can't confirm that now.
     /// </summary>
-    public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token) => AskIndexAsync(FrameKind.Confirm, token);
+    public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token) =>
+        AskIndexAsync(Frame.Numbers(FrameKind.Confirm, _confirmingTerm()), token);
 
     public ValueTask<ReadIndexReply?> RelayConfirmAsync(CancellationToken token) =>
-        AskIndexAsync(FrameKind.RelayConfirm, token);
+        AskIndexAsync(Frame.Numbers(FrameKind.RelayConfirm), token);
 
     public ValueTask<string[]> FeedAsync(FeedOrder order, CancellationToken token) =>
         _orders.CallAsync(order.ToFrame(), FrameKind.FeedReply, FeedOrder.ReadNames, _callTimeout, token);
 
-    private async ValueTask<ReadIndexReply?> AskIndexAsync(FrameKind kind, CancellationToken token)
+    private async ValueTask<ReadIndexReply?> AskIndexAsync(byte[] frame, CancellationToken token)
     {
         var requestedAt = _clocks.Timestamp;
         var (readIndex, clock, time) = await _queries.CallAsync(
-            Frame.Numbers(kind),
+            frame,
             FrameKind.ConfirmReply,
             ReadConfirmReply,
             _callTimeout,

@@ -56,8 +56,34 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to, strin
         return reply;
     }
 
-    public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token) =>
-        AskAsync(other => other.Core.ReadIndexAsync(other.Ended), token);
+    public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token)
+    {
+        var asker = new Asker(from.Name, from.Core.Claim.Process, from.Core.ConfirmingTerm);
+
+        // A clone's term stands for no member.
+        if (asker.Term > 0 && from.Name == History.NameOf(from.Number))
+        {
+            cluster.History.Require(from.Storage.IsWhole, $"{from.Name} sends its term before it has caught up");
+            cluster.History.SendsTerm(from.Number);
+        }
+
+        return AskAsync(
+            async other =>
+            {
+                // A round has to wait for the network.
+                var confirming = other.Core.ReadIndexAsync(asker, other.Ended).AsTask();
+                var isWithoutRound = confirming.IsCompleted;
+                var reply = await confirming;
+                if (isWithoutRound && reply is not null && asker.Term > 0)
+                {
+                    cluster.History.HasConfirmedByTerm = true;
+                }
+
+                return reply;
+            },
+            token
+        );
+    }
 
     public ValueTask<string?> TakeOverAsync(long term, CancellationToken token) =>
         AskAsync(other => other.TakeOverAsync(term), token);

@@ -28,6 +28,9 @@ internal enum Exercised
     /// <summary>The response was lost, and the follower saw the term end without the write.</summary>
     DiscardedWrite,
     Read,
+
+    /// <summary>A follower's own term confirmed its read, and the leader began no round.</summary>
+    ReadWithoutRound,
     CompactedLog,
     InstalledSnapshot,
 }

@@ -20,6 +20,9 @@ internal sealed class History(Func<TimeSpan> clock, int voters)
     // How far each follower has stored each term's leader's log, and the number of its last reply that counts.
     private readonly Dictionary<(int Node, long Term), long> _stored = [];
     private readonly Dictionary<int, long> _lastReplies = [];
+
+    // When each follower last sent its term for a read index, in the same numbering.
+    private readonly Dictionary<int, long> _lastTerms = [];
     private long _replies;
 
     /// <summary>The first broken promise; null for none.</summary>
@@ -30,6 +33,9 @@ internal sealed class History(Func<TimeSpan> clock, int voters)
 
     /// <summary>Whether a leader stepped down in its own term, for want of a majority.</summary>
     public bool HasLostQuorum { get; set; }
+
+    /// <summary>Whether a follower's term has confirmed a leader, without a round.</summary>
+    public bool HasConfirmedByTerm { get; set; }
 
     /// <summary>All that was noted, in order.</summary>
     public IReadOnlyList<string> Lines => _lines;
@@ -93,6 +99,15 @@ internal sealed class History(Func<TimeSpan> clock, int voters)
         }
     }
 
+    /// <summary>A follower sends its term. That counts like a reply, but only for its own reads.</summary>
+    public void SendsTerm(int node)
+    {
+        lock (_gate)
+        {
+            _lastTerms[node] = ++_replies;
+        }
+    }
+
     /// <summary>A leader commits only what a majority has stored.</summary>
     public void LeaderCommits(long term, long index)
     {
@@ -140,7 +155,11 @@ internal sealed class History(Func<TimeSpan> clock, int voters)
     {
         lock (_gate)
         {
-            var followers = _lastReplies.Values.Count(reply => reply > began.Replies);
+            var followers = _lastReplies
+                .Concat(_lastTerms.Where(sent => sent.Key == node))
+                .Where(last => last.Value > began.Replies)
+                .DistinctBy(last => last.Key)
+                .Count();
             Require(followers >= voters / 2, $"{NameOf(node)} reads after the replies of {followers} followers");
             Require(
                 index >= began.Committed,

@@ -21,6 +21,13 @@ public sealed class ReplicationMutantTests
     public Task Real_cores_replace_voters_wrongly_with_the_mutant(string mutant) =>
         CatchAsync(mutant, CoreCluster.RunReplacementsAsync);
 
+    public static TheoryData<string> ReadMutants => [.. ReplicationMutants.OfReads];
+
+    [Theory]
+    [MemberData(nameof(ReadMutants))]
+    public Task Real_cores_confirm_a_read_wrongly_with_the_mutant(string mutant) =>
+        CatchAsync(mutant, CoreCluster.RunAsync);
+
     public static TheoryData<string> MistakeMutants => [.. MemberMutants.All];
 
     [Theory]

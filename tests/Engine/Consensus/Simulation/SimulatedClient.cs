@@ -29,10 +29,16 @@ internal sealed class SimulatedClient(NodeCluster cluster, SimulatedProcess proc
     private async Task ReadAsync(CancellationToken token)
     {
         var began = cluster.History.BeginRead();
+        var leader = Node.Core.KnownLeader.Leader is { } known ? cluster.MachineOf(known).Process : null;
+        var leadership = leader?.Node.Core.Peers.Find(process.Self.Id)?.Stream?.Source;
+        var rounds = leadership?.NewestRead;
         if (await Node.ConfirmLeadershipAsync(token) is { } proven)
         {
             cluster.History.Read(process.Number, began, proven.Index);
             cluster.Coverage.Add(Exercised.Read);
+            var isWithoutRound =
+                leadership is not null && leadership.Term == Node.Core.Raft.Term && leadership.NewestRead == rounds;
+            cluster.Coverage.Add(Exercised.ReadWithoutRound, isWithoutRound ? 1 : 0);
         }
     }
 

@@ -73,7 +73,21 @@ public sealed class SimulationTests
     }
 
     [Fact, Essential]
-    public Task Real_cores_keep_one_history_and_make_progress() => RunCoresAsync(Seeds(48), CoreCluster.RunAsync);
+    public async Task Real_cores_keep_one_history_and_make_progress()
+    {
+        var confirmedByTerm = 0;
+        await RunCoresAsync(
+            Seeds(48),
+            async seed =>
+            {
+                var history = await CoreCluster.RunAsync(seed);
+                Interlocked.Add(ref confirmedByTerm, history.HasConfirmedByTerm ? 1 : 0);
+                return history;
+            }
+        );
+
+        Assert.True(SeedRange.Count is not null || confirmedByTerm > 0, "no follower's term has confirmed a leader");
+    }
 
     [Fact, Long]
     public Task Real_cores_give_way_only_to_better_disks() => RunCoresAsync(Seeds(4), CoreCluster.RunDiskFaultsAsync);

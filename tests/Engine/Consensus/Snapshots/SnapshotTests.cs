@@ -169,7 +169,7 @@ public sealed class SnapshotTests
         await WriteUntilCutAsync(leader, 1);
         await cluster.StartAsync(late);
         await Eventually.HoldsAsync("the snapshot is on its way", () => SnapshotOf(leader, late) is { Sent: > 0 });
-        Assert.Equal(1, (await leader.Core.ReadIndexAsync(Cancellation))?.VotersCatchingUp);
+        Assert.Equal(1, (await leader.Core.ReadIndexAsync(asker: null, Cancellation))?.VotersCatchingUp);
         var (needed, taken) = (leader.Status.LastIndex + 1, seen.SnapshotsTaken.Count);
 
         await WriteAsync(leader, 32, 100, 256 << 10);

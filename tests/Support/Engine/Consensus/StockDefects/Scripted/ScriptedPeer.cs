@@ -14,6 +14,8 @@ internal sealed class ScriptedPeer : IPeerLink
 
     public int StateVersion => RaftCluster.StateMachine.EntryCodec.Format;
 
+    public ProcessStamp? Process { get; init; }
+
     /// <summary>Answers a request for entries; <see cref="Take"/> unless a test says otherwise.</summary>
     public Func<AppendRequest, Task<AppendReply>>? OnAppend { get; set; }
 
