@@ -151,6 +151,7 @@ internal static class Examples
         [
             "raftctl row list users --where logins:ge:1",
             "raftctl row list orders --index by-customer --where customer:eq:7 --desc",
+            "raftctl row list users --sort logins --desc --limit 10 --columns name,logins",
         ],
         ["lease"] = ["raftctl lease grant 30s"],
         ["lease grant"] =

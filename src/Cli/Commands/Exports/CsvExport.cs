@@ -12,7 +12,7 @@ internal sealed class CsvExport(ExportPlan plan, TableDefinition table) : TextEx
     // Quote every usual separator, because a spreadsheet splits at that of its own locale, which may not be the comma.
     private static readonly SearchValues<char> _needQuotes = SearchValues.Create(",;\t|\"\r\n");
 
-    private readonly RowCells _cells = new(table, plan.Query.KeysOnly);
+    private readonly RowCells _cells = new(table, plan.Query);
 
     /// <summary>Guards and quotes a cell.</summary>
     /// <param name="text">Its content.</param>

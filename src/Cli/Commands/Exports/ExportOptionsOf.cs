@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
+using System.Text.Json;
 using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
@@ -22,6 +23,18 @@ internal sealed class ExportOptionsOf
         Description = "Lists the rows in the order of this index, whose columns the filters then narrow.",
         HelpName = "name",
     };
+    private readonly Option<string?> _sort = new("--sort")
+    {
+        Description = "Sorts the rows by this column. Without an index on it, each page reads every row of the range.",
+        HelpName = "column",
+    };
+    private readonly Option<string[]> _columns = new("--columns")
+    {
+        Description = "Prints only these columns: names with commas between them, or a JSON array of names.",
+        HelpName = "names",
+        CustomParser = static result => [.. result.Tokens.SelectMany(token => NamesOf(result, token.Value))],
+        Arity = ArgumentArity.OneOrMore,
+    };
     private readonly Option<CsvGuard?> _guard = new("--guard")
     {
         Description =
@@ -40,6 +53,14 @@ internal sealed class ExportOptionsOf
     {
         command.Add(_where);
         command.Add(_index);
+        command.Add(_sort);
+
+        // An import of rows with only some columns would erase the others.
+        if (!needsValues)
+        {
+            command.Add(_columns);
+        }
+
         command.Add(_guard);
         command.Add(_bom);
         Range = new RangeOptionsOf(command, needsValues);
@@ -56,6 +77,8 @@ internal sealed class ExportOptionsOf
         {
             Where = [.. parsed.GetValue(_where) ?? []],
             Index = parsed.GetValue(_index),
+            Sort = parsed.GetValue(_sort),
+            Columns = [.. parsed.GetValue(_columns) ?? []],
         };
 
     internal ExportPlan PlanOf(ParseResult parsed, string table, ExportFormat format) =>
@@ -67,6 +90,31 @@ internal sealed class ExportOptionsOf
 
     internal async Task<ReadOptions> ReadOptionsAsync(CommandContext context, RaftClusterClient client) =>
         _quorum.ApplyTo(await _read.FromAsync(context, client), context.Parsed);
+
+    private static string[] NamesOf(ArgumentResult result, string text)
+    {
+        if (!text.StartsWith('['))
+        {
+            return text.Split(',', StringSplitOptions.TrimEntries);
+        }
+
+        try
+        {
+            using var json = JsonDocument.Parse(text);
+            string[] names = [.. json.RootElement.EnumerateArray().Select(static name => name.GetString() ?? "")];
+            if (names.Length == 0)
+            {
+                result.AddError("--columns must name at least one column.");
+            }
+
+            return names;
+        }
+        catch (Exception wrong) when (wrong is JsonException or InvalidOperationException)
+        {
+            result.AddError($"--columns starts with '[', but is not a JSON array of names: {text}");
+            return [];
+        }
+    }
 
     private static Filter FilterOf(ArgumentResult result, string text)
     {

@@ -17,11 +17,16 @@ internal sealed class RowCells
     private readonly byte[][] _names;
     private readonly bool _hasColumns;
 
-    internal RowCells(TableDefinition table, bool keysOnly)
+    internal RowCells(TableDefinition table, RangeQuery query)
     {
         Column[] columns = table.Columns is { } stated ? [.. stated] : [new(CsvReader.WholeRow, ColumnType.Object)];
         var key = new Column(CsvCell.KeyHeading(columns.Select(static column => column.Name)), ColumnType.Text);
-        Columns = keysOnly ? [key] : [key, .. columns];
+        if (table.Columns is not null && !query.Columns.IsDefaultOrEmpty)
+        {
+            columns = Chosen(columns, query.Columns);
+        }
+
+        Columns = query.KeysOnly ? [key] : [key, .. columns];
         _hasColumns = table.Columns is not null;
         _names = Array.ConvertAll(Columns, static column => Encoding.UTF8.GetBytes(column.Name));
         _cells = new RowCell[Columns.Length];
@@ -44,6 +49,14 @@ internal sealed class RowCells
         }
 
         return _cells;
+    }
+
+    /// <summary>The columns that the names choose. A name with dots may choose a field inside a column.</summary>
+    private static Column[] Chosen(Column[] columns, IEnumerable<string> names)
+    {
+        return [.. names.Select(name => Named(name) ?? Named(name.Split('.')[0])).OfType<Column>().Distinct()];
+
+        Column? Named(string name) => Array.Find(columns, column => column.Name == name);
     }
 
     private void Split(ReadOnlySpan<byte> json)

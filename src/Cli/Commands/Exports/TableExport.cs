@@ -42,7 +42,7 @@ internal sealed class TableExport(CommandContext context, RaftClusterClient clie
         }
         else
         {
-            await WorkbookExport.WriteAsync(rows, new RowCells(table, plan.Query.KeysOnly), file!);
+            await WorkbookExport.WriteAsync(rows, new RowCells(table, plan.Query), file!);
         }
 
         return new ExportLine(
@@ -60,7 +60,7 @@ internal sealed class TableExport(CommandContext context, RaftClusterClient clie
     /// </summary>
     private async Task<(TableDefinition Table, long? Revision)> PinAsync(ReadOptions options)
     {
-        var probe = plan.Query with { KeysOnly = true, Limit = 1 };
+        var probe = plan.Query with { KeysOnly = true, Limit = 1, Sort = null, Columns = [] };
         var page = await (
             plan.IsKv
                 ? client.ListPageAsync(probe, after: null, options, context.Cancellation)
