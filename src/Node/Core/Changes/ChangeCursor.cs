@@ -65,12 +65,20 @@ internal sealed class ChangeCursor : IDisposable
     /// <param name="next">The first revision, which may be in the future.</param>
     /// <param name="takesEvents">Whether its receiver takes the events that the hub renders for all readers.</param>
     /// <param name="wake">Called when there may be more, instead of completing <see cref="WaitAsync"/>.</param>
-    public ChangeCursor(ChangeHub hub, ChangeFilter filter, long next, bool takesEvents = false, Action? wake = null)
+    /// <param name="cachedRows">What its receiver needs, if that is an <see cref="ICachedChangeReceiver"/>.</param>
+    public ChangeCursor(
+        ChangeHub hub,
+        ChangeFilter filter,
+        long next,
+        bool takesEvents = false,
+        Action? wake = null,
+        CachedRows cachedRows = CachedRows.None
+    )
     {
         _hub = hub;
         Keys = KeyRange.Prefix(filter.Prefix);
         Next = next;
-        _subscriber = new Subscriber(filter, wake) { ReadsRows = !takesEvents };
+        _subscriber = new Subscriber(filter, wake) { ReadsRows = !takesEvents, CachedRows = cachedRows };
     }
 
     /// <summary>The range of keys that its reader can want. The other keys of a deleted range are skipped.</summary>
@@ -103,6 +111,9 @@ internal sealed class ChangeCursor : IDisposable
 
     /// <summary>The first revision that the hub has marked and this cursor has not read; 0 for none.</summary>
     public long FirstMarked => _subscriber.First;
+
+    /// <summary>Whether it has marks, and all of them have <see cref="CachedChanges"/>. Safe from any thread.</summary>
+    public bool HasOnlyCachedMarks => _subscriber.First > _subscriber.LastUncached;
 
     /// <summary>The oldest revision that is kept, after <see cref="FeedStep.Compacted"/>.</summary>
     public long OldestRevision { get; private set; }
@@ -235,9 +246,9 @@ internal sealed class ChangeCursor : IDisposable
         if (first > 0)
         {
             Next = first;
-            var step = receiver is IEventReceiver events
-                ? YieldEvents(events, reached)
-                : YieldChanges(receiver, reached);
+            var isCached =
+                receiver is IEventReceiver || (receiver is ICachedChangeReceiver && _subscriber.LastUncached < first);
+            var step = isCached ? YieldCached(receiver, reached) : YieldChanges(receiver, reached);
             if (step != FeedStep.AtEnd)
             {
                 return step;
@@ -249,8 +260,8 @@ internal sealed class ChangeCursor : IDisposable
         return FeedStep.AtEnd;
     }
 
-    /// <summary>Yields the marked revisions from the hub's cache, which has each as a serialized event.</summary>
-    private FeedStep YieldEvents(IEventReceiver receiver, long reached)
+    /// <summary>Yields the marked revisions from the hub's cache, as serialized events or as changes.</summary>
+    private FeedStep YieldCached(IChangeReceiver receiver, long reached)
     {
         var first = Next;
         // Without a list of the marks, any revision up to the reached one may be relevant.
@@ -265,34 +276,75 @@ internal sealed class ChangeCursor : IDisposable
                 return FeedStep.More;
             }
 
-            if (!_hub.Recent.TryGet(Next, out var rendered))
-            {
-                LeaveHub();
-                return FeedStep.LeftBehind;
-            }
-
 #if CHAOS
             if (Mutant.Is(Mutant.SkipChange) && Next % 97 == 0)
             {
                 continue;
             }
 #endif
-            // The event is null if no reader wanted that revision. Receive returns false if it lacks memory.
-            if (rendered is { IsTooLarge: false } && !receiver.Receive(rendered))
+            var end = receiver is IEventReceiver events
+                ? YieldEvent(events)
+                : YieldCachedChanges((ICachedChangeReceiver)receiver);
+            if (end is { } step)
             {
-                _hasUnreadMarks = true;
-                return FeedStep.More;
-            }
-
-            // The event was too large to cache, so read it from the change log.
-            if (rendered is { IsTooLarge: true } && rendered.IsFor(_subscriber))
-            {
-                LeaveHub();
-                return FeedStep.More;
+                return step;
             }
         }
 
         return FeedStep.AtEnd;
+    }
+
+    /// <returns>How the slice ends; null if it continues.</returns>
+    private FeedStep? YieldEvent(IEventReceiver receiver)
+    {
+        if (!_hub.Recent.TryGet(Next, out var rendered))
+        {
+            LeaveHub();
+            return FeedStep.LeftBehind;
+        }
+
+        // The event is null if no reader wanted that revision. Receive returns false if it lacks memory.
+        if (rendered is { IsTooLarge: false } && !receiver.Receive(rendered))
+        {
+            _hasUnreadMarks = true;
+            return FeedStep.More;
+        }
+
+        // The event was too large to cache, so read it from the change log.
+        if (rendered is { IsTooLarge: true } && rendered.IsFor(_subscriber))
+        {
+            LeaveHub();
+            return FeedStep.More;
+        }
+
+        return null;
+    }
+
+    /// <returns>How the slice ends; null if it continues.</returns>
+    private FeedStep? YieldCachedChanges(ICachedChangeReceiver receiver)
+    {
+        if (!_hub.Recent.TryGetChanges(Next, out var cached))
+        {
+            LeaveHub();
+            return FeedStep.LeftBehind;
+        }
+
+        // Every marked revision is cached, so one that is not has no change for this reader.
+        if (cached is not null)
+        {
+            _scanBudget -= CostOfRecord + (CostOfChange * cached.Changes.Length);
+            foreach (var change in cached.Changes)
+            {
+                if (_subscriber.Filter.Wants(change.Kind, change.Table, change.Key))
+                {
+                    receiver.Receive(change);
+                }
+            }
+
+            receiver.EndTransaction();
+        }
+
+        return null;
     }
 
     /// <summary>Yields the marked revisions from the change log.</summary>

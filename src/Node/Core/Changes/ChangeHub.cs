@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Core.Changes;
 /// Reads the applied changes once for all readers that have reached the end of the change log. For each transaction it
 /// finds the interested readers, and marks them: it notes the revision in each one's <see cref="Subscriber"/>. It
 /// renders (serializes) the transaction as an event if any of them needs that, caches the event for a while, and wakes
-/// only those readers. It runs as its own task, so the apply loop knows nothing of it.
+/// only those readers. If several need its rows, it caches those too. It runs as its own task, so the apply loop knows
+/// nothing of it.
 /// </summary>
 /// <remarks>
 /// Each round waits for a new revision, reads batches of transactions, and then wakes their readers. After each batch
@@ -31,6 +32,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     // The subscribed readers, indexed by what they want, and those of them that the current transaction concerns.
     private readonly Interests _interests = new();
     private readonly List<Subscriber> _found = [];
+    private readonly List<Subscriber> _foundForRows = [];
     private readonly List<Subscriber> _toWake = [];
     private RenderedEvent.Renderer _renderer;
     private readonly FairQueue<string> _readPermits = new(Math.Max(1, Environment.ProcessorCount / 2));
@@ -324,11 +326,59 @@ internal sealed partial class ChangeHub : IAsyncDisposable
                 bytes += rendered.Length;
             }
 
-            bytes += iterator.Length;
-            Recent.Add(iterator.Revision, rendered);
+            var changes = CacheRows(iterator);
+            bytes += iterator.Length + (changes?.Length ?? 0);
+            Recent.Add(iterator.Revision, rendered, changes);
         }
 
         return true;
+    }
+
+    /// <summary>
+    /// Reads the transaction's rows if several of the found readers take them from the cache. Otherwise, or if that
+    /// fails, each reads the store on its own thread, so that the hub never pauses on account of a lone reader.
+    /// </summary>
+    private CachedChanges? CacheRows(IChangeIterator iterator)
+    {
+        foreach (var reader in _found)
+        {
+            if (reader.CachedRows != CachedRows.None)
+            {
+                _foundForRows.Add(reader);
+            }
+        }
+
+        try
+        {
+            if (_foundForRows.Count > 1 && TryReadRows(iterator) is { } changes)
+            {
+                return changes;
+            }
+
+            foreach (var reader in _foundForRows)
+            {
+                reader.LastUncached = iterator.Revision;
+            }
+
+            return null;
+        }
+        finally
+        {
+            _foundForRows.Clear();
+        }
+    }
+
+    private CachedChanges? TryReadRows(IChangeIterator iterator)
+    {
+        try
+        {
+            return CachedChanges.Read(iterator, _foundForRows);
+        }
+        catch (Exception failure) when (TaskFailures.IsContained(failure))
+        {
+            _ = TaskFailures.Current.Report("event of the change feed", OnFailure.Log, failure);
+            return null;
+        }
     }
 
     /// <summary>Returns null for an event that is too large, or that fails. Only its own readers then fail.</summary>

@@ -34,3 +34,13 @@ internal interface IEventReceiver : IChangeReceiver
     /// <returns>False when it has no memory for it. The next slice starts with this transaction.</returns>
     bool Receive(RenderedEvent rendered);
 }
+
+/// <summary>
+/// A receiver that also accepts changes whose rows the hub has read for several readers. Its cursor is created with
+/// the <see cref="CachedRows"/> that it needs.
+/// </summary>
+internal interface ICachedChangeReceiver : IChangeReceiver
+{
+    /// <summary>Receives a change that has passed the cursor's filter. Its whole transaction follows.</summary>
+    void Receive(CachedChange change);
+}

@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
 /// A ring buffer of the newest revisions' rendered events, shared by all readers. It is bounded in bytes and in number,
-/// so that no reader can make a node retain more. An event is rendered, that is, serialized, once for all. Thread-safe.
+/// so that no reader can make a node retain more. An event is rendered, that is, serialized, once for all. A revision
+/// may have <see cref="CachedChanges"/> too. Thread-safe.
 /// </summary>
 /// <param name="maxBytes">The maximum bytes of events. The newest event is kept whatever its size.</param>
 internal sealed class RecentEvents(long maxBytes)
@@ -13,6 +14,7 @@ internal sealed class RecentEvents(long maxBytes)
 
     private readonly Lock _gate = new();
     private readonly RenderedEvent?[] _events = new RenderedEvent?[MaxRevisions];
+    private readonly CachedChanges?[] _changes = new CachedChanges?[MaxRevisions];
 
     // The buffer has the revisions from _first up to, but not including, _next.
     private long _first = 1;
@@ -22,7 +24,7 @@ internal sealed class RecentEvents(long maxBytes)
     /// <summary>Adds the next revision.</summary>
     /// <param name="revision">One more than the last.</param>
     /// <param name="rendered">Its event; null when no reader wants anything of it.</param>
-    public void Add(long revision, RenderedEvent? rendered)
+    public void Add(long revision, RenderedEvent? rendered, CachedChanges? changes = null)
     {
         lock (_gate)
         {
@@ -33,8 +35,9 @@ internal sealed class RecentEvents(long maxBytes)
             }
 
             _events[revision % MaxRevisions] = rendered;
+            _changes[revision % MaxRevisions] = changes;
             _next++;
-            _bytes += rendered?.Length ?? 0;
+            _bytes += (rendered?.Length ?? 0) + (changes?.Length ?? 0);
             while (_bytes > maxBytes && _first < _next - 1)
             {
                 RemoveFirst();
@@ -48,6 +51,7 @@ internal sealed class RecentEvents(long maxBytes)
         lock (_gate)
         {
             Array.Clear(_events);
+            Array.Clear(_changes);
             _first = next;
             _next = next;
             _bytes = 0;
@@ -57,20 +61,27 @@ internal sealed class RecentEvents(long maxBytes)
     /// <summary>Finds a revision that was added.</summary>
     /// <param name="rendered">Its event; null when none of the readers at that time wanted anything of it.</param>
     /// <returns>Whether it is still in the buffer.</returns>
-    public bool TryGet(long revision, out RenderedEvent? rendered)
+    public bool TryGet(long revision, out RenderedEvent? rendered) => TryGet(_events, revision, out rendered);
+
+    /// <summary>The same for a revision's changes, which are null if they were not cached.</summary>
+    public bool TryGetChanges(long revision, out CachedChanges? changes) => TryGet(_changes, revision, out changes);
+
+    private bool TryGet<T>(T?[] ring, long revision, out T? found)
+        where T : class
     {
         lock (_gate)
         {
             var isCached = revision >= _first && revision < _next;
-            rendered = isCached ? _events[revision % MaxRevisions] : null;
+            found = isCached ? ring[revision % MaxRevisions] : null;
             return isCached;
         }
     }
 
     private void RemoveFirst()
     {
-        ref var oldest = ref _events[_first++ % MaxRevisions];
-        _bytes -= oldest?.Length ?? 0;
-        oldest = null;
+        var oldest = _first++ % MaxRevisions;
+        _bytes -= (_events[oldest]?.Length ?? 0) + (_changes[oldest]?.Length ?? 0);
+        _events[oldest] = null;
+        _changes[oldest] = null;
     }
 }

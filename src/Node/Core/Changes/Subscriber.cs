@@ -1,5 +1,3 @@
-using System.Threading.Tasks.Sources;
-
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
@@ -12,13 +10,8 @@ namespace RaftCluster.Node.Core.Changes;
 /// Called instead of completing <see cref="WaitAsync"/>, for a caller that waits for several subscribers; otherwise
 /// null.
 /// </param>
-internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IValueTaskSource
+internal sealed class Subscriber(ChangeFilter filter, Action? wake = null)
 {
-    // The values of _state. Woken means that Wake came while the reader was not waiting, so its next wait ends at once.
-    private const int Idle = 0;
-    private const int Waiting = 1;
-    private const int Woken = 2;
-
     /// <summary>
     /// Up to this many marks are stored individually, so that a reader of one row in a thousand can skip the other
     /// revisions.
@@ -27,8 +20,8 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
 
     private readonly Lock _marks = new();
     private readonly long[] _marked = new long[MaxExactMarks];
-    private ManualResetValueTaskSourceCore<bool> _source;
-    private int _state;
+    private readonly WakeSignal _signal = new();
+    private long _lastUncached;
 
     // The first and the last marked revision (0 for none), and the number of marks. Beyond MaxExactMarks, _marked no
     // longer has them all. Guarded by _marks.
@@ -41,6 +34,18 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
 
     /// <summary>Whether it reads its changes from the store, and so needs no rendered events.</summary>
     public bool ReadsRows { get; init; }
+
+    /// <summary>The versions of rows that it takes from <see cref="CachedChanges"/> instead, if there are any.</summary>
+    public CachedRows CachedRows { get; init; }
+
+    /// <summary>
+    /// Its last marked revision that has no <see cref="CachedChanges"/>. The hub sets it before it publishes the mark.
+    /// </summary>
+    public long LastUncached
+    {
+        get => Volatile.Read(ref _lastUncached);
+        set => Volatile.Write(ref _lastUncached, value);
+    }
 
     /// <summary>
     /// The first revision that the hub covers. The reader reads earlier ones from the store. The hub sets it.
@@ -146,38 +151,9 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
             return;
         }
 
-        if (Interlocked.Exchange(ref _state, Woken) == Waiting)
-        {
-            BecomeIdle();
-            _source.SetResult(true);
-        }
+        _signal.Wake(inline: true);
     }
 
     /// <summary>Waits until there is something to do. One wait at a time.</summary>
-    public ValueTask WaitAsync()
-    {
-        _source.Reset();
-        if (Interlocked.CompareExchange(ref _state, Waiting, Idle) == Idle)
-        {
-            return new ValueTask(this, _source.Version);
-        }
-
-        // It was woken since the last wait.
-        BecomeIdle();
-        return ValueTask.CompletedTask;
-    }
-
-    // This can overwrite a concurrent Wake. Only a full fence ensures that the reader then sees what that announced.
-    private void BecomeIdle() => Interlocked.Exchange(ref _state, Idle);
-
-    void IValueTaskSource.GetResult(short token) => _source.GetResult(token);
-
-    ValueTaskSourceStatus IValueTaskSource.GetStatus(short token) => _source.GetStatus(token);
-
-    void IValueTaskSource.OnCompleted(
-        Action<object?> continuation,
-        object? state,
-        short token,
-        ValueTaskSourceOnCompletedFlags flags
-    ) => _source.OnCompleted(continuation, state, token, flags);
+    public ValueTask WaitAsync() => _signal.WaitAsync();
 }

@@ -60,7 +60,8 @@ internal sealed class Watch : IDisposable
 
         _filtersAll = operations.Count == 0;
         var filter = new ChangeFilter(TableNames.KeyValue, PrefixOf(Keys), [.. operations]);
-        Cursor = new ChangeCursor(hub, filter, start, wake: () => wake(this))
+        var rows = WantsPrevious ? CachedRows.BeforeAndAfter : CachedRows.After;
+        Cursor = new ChangeCursor(hub, filter, start, wake: () => wake(this), cachedRows: rows)
         {
             Keys = Keys,
             Owner = owner,
@@ -94,8 +95,8 @@ internal sealed class Watch : IDisposable
     /// <summary>Whether the events of one revision may come in several messages.</summary>
     public bool AllowsFragments { get; }
 
-    /// <summary>Whether it wants a change that its cursor yields.</summary>
-    public bool Wants(IChangeIterator change) => !_filtersAll && Keys.Contains(change.Key);
+    /// <summary>Whether it wants the change of a key that its cursor yields.</summary>
+    public bool Wants(ReadOnlySpan<byte> key) => !_filtersAll && Keys.Contains(key);
 
     /// <summary>
     /// Whether a progress notification for a revision may be sent. The client resumes after that revision, which must

@@ -19,7 +19,7 @@ internal readonly record struct WatchStep(
 );
 
 /// <summary>
-/// Converts the changes that a watch's cursor yields into etcd's events. The cursor calls <see cref="Receive"/> for
+/// Converts the changes that a watch's cursor yields into etcd's events. The cursor calls <c>Receive</c> for
 /// each change, and <see cref="EndTransaction"/> after each revision. Not thread-safe.
 /// </summary>
 /// <remarks>
@@ -29,7 +29,7 @@ internal readonly record struct WatchStep(
 ///   The read returns only the earlier revisions, and the next one starts at the failed revision again.
 /// </remarks>
 /// <param name="budget">Counts their memory; null for a watch of a few small rows.</param>
-internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
+internal sealed class WatchEvents(ResponseMeter? budget) : ICachedChangeReceiver
 {
     /// <summary>How much is read before it is sent, unless one revision has more.</summary>
     private const int SliceBytes = 32 << 10;
@@ -112,20 +112,37 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
             return false;
         }
 
-        if (!_watch.Wants(change))
+        if (!_watch.Wants(change.Key))
         {
             return true;
         }
 
         var before = _watch.WantsPrevious ? change.ReadBefore() : null;
-        if (_watch.WantsPrevious && before is null && change.Kind != ChangeOperation.Insert)
+        return TryAdd(change.Revision, change.Kind, change.Key, before, change.ReadAfter())
+            && (!_watch.AllowsFragments || !IsFull);
+    }
+
+    /// <summary>Does the same for a cached change. Its revision is small enough to be read at once.</summary>
+    public void Receive(CachedChange change)
+    {
+        if (_failedRevision == 0 && _watch.Wants(change.Key))
+        {
+            var before = _watch.WantsPrevious ? change.Before : null;
+            _ = TryAdd(change.Revision, change.Kind, change.Key, before, change.After);
+        }
+    }
+
+    /// <returns>False if the event can't be built, which fails its revision.</returns>
+    private bool TryAdd(long revision, ChangeOperation kind, ReadOnlySpan<byte> key, Row? before, Row? after)
+    {
+        if (_watch.WantsPrevious && before is null && kind != ChangeOperation.Insert)
         {
             // Compaction has dropped the previous row. Without it, the client would mistake an update for an insert.
-            _failedRevision = change.Revision;
+            _failedRevision = revision;
             return false;
         }
 
-        var watchEvent = EventOf(change, before);
+        var watchEvent = EventOf(revision, key, before, after);
         var bytes =
             ResponseMeter.SizeOf(watchEvent.Kv)
             + (watchEvent.PrevKv is null ? 0 : ResponseMeter.SizeOf(watchEvent.PrevKv));
@@ -134,14 +151,14 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         // is read one slice at a time.
         if (!_isContinuation && budget?.Charge(bytes) is { } rejection)
         {
-            _failedRevision = change.Revision;
+            _failedRevision = revision;
             _rejection = rejection;
             return false;
         }
 
         _bytes += bytes;
         _events.Add(watchEvent);
-        return !_watch.AllowsFragments || !IsFull;
+        return true;
     }
 
     public void EndTransaction()
@@ -154,16 +171,15 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         }
     }
 
-    private static Event EventOf(IChangeIterator change, Row? before)
+    private static Event EventOf(long revision, ReadOnlySpan<byte> key, Row? before, Row? after)
     {
-        var watchEvent =
-            change.Kind == ChangeOperation.Delete || change.ReadAfter() is not { } after
-                ? new Event
-                {
-                    Type = Event.Types.EventType.Delete,
-                    Kv = new KeyValue { Key = ByteString.CopyFrom(change.Key), ModRevision = change.Revision },
-                }
-                : new Event { Kv = RangeResponses.ToKeyValue(after) };
+        var watchEvent = after is null
+            ? new Event
+            {
+                Type = Event.Types.EventType.Delete,
+                Kv = new KeyValue { Key = ByteString.CopyFrom(key), ModRevision = revision },
+            }
+            : new Event { Kv = RangeResponses.ToKeyValue(after) };
         watchEvent.PrevKv = before is null ? null : RangeResponses.ToKeyValue(before);
         return watchEvent;
     }

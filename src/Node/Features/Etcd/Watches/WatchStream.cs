@@ -17,7 +17,9 @@ namespace RaftCluster.Node.Features.Etcd.Watches;
 /// <item>It sends the events of each watch that is due, which means that it may have events.</item>
 /// <item>It sends progress notifications, which tell the client that it has all events up to a revision.</item>
 /// </list>
-/// Only the serving task writes, so a progress notification can never overtake an event.
+/// Only the serving task writes, so a progress notification can never overtake an event. A round for changes that the
+/// hub has cached for several watches runs on the hub's thread. The hub then counts its time, and forms larger batches
+/// the more watches there are. All other rounds run on the thread pool.
 /// </summary>
 /// <remarks>
 /// This part has the serving task. The others are Receiving (the receiving task), Requests (step 2), Progress (step 4)
@@ -60,10 +62,10 @@ internal sealed partial class WatchStream(
 
     private readonly ConcurrentQueue<Watch> _dueWatches = new();
 
-    /// <summary>Holds at most one wake-up for the serving task, so that several become one round.</summary>
-    private readonly Channel<bool> _wakeUps = Channel.CreateBounded<bool>(
-        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
-    );
+    private readonly WakeSignal _wakeUps = new();
+
+    /// <summary>Whether the serving task may be running on the hub's thread.</summary>
+    private volatile bool _mayHoldHub;
 
     /// <summary>Set by the receiving task if it can't read a request. It ends the stream.</summary>
     private EtcdStatus? _receiveError;
@@ -94,26 +96,35 @@ internal sealed partial class WatchStream(
             period,
             period
         );
+        using var onAbort = call.Aborted.UnsafeRegister(static stream => ((WatchStream)stream!).Wake(), this);
         var receiving = ReceiveAsync(end.Token);
         try
         {
-            // Nothing completes _wakeUps, so only a return or a cancellation leaves these loops.
             while (true)
             {
-                await foreach (var _ in _wakeUps.Reader.ReadAllAsync(call.Aborted))
+                var wakeUp = _wakeUps.WaitAsync();
+                if (_mayHoldHub && wakeUp.IsCompleted)
                 {
-                    var endStatus = _receiveError ?? CheckStopAndLeader() ?? await RecheckAccessAsync();
-                    if (endStatus is not null)
-                    {
-                        return endStatus;
-                    }
-
-                    await ServeRoundAsync();
+                    // A stream that stays busy must not keep the hub from the other readers.
+                    _mayHoldHub = false;
+                    await Task.Yield();
                 }
+
+                await wakeUp;
+                call.Aborted.ThrowIfCancellationRequested();
+                var endStatus = _receiveError ?? CheckStopAndLeader() ?? await RecheckAccessAsync();
+                if (endStatus is not null)
+                {
+                    return endStatus;
+                }
+
+                await ServeRoundAsync();
             }
         }
         finally
         {
+            // Leave the hub's thread, or the connection's next request could run on it.
+            await Task.Yield();
             DisposeWatches();
             _hub.Leave();
             // Wait for the receiving task, because it must not read from the connection once the next HTTP request
@@ -141,7 +152,7 @@ internal sealed partial class WatchStream(
         _newestWatchMemory?.Dispose();
     }
 
-    private void Wake() => _wakeUps.Writer.TryWrite(true);
+    private void Wake() => _wakeUps.Wake(inline: false);
 
     private void Tick()
     {
@@ -283,7 +294,13 @@ internal sealed partial class WatchStream(
         if (watch.TryMarkDue())
         {
             _dueWatches.Enqueue(watch);
-            Wake();
+            var isCached = watch.Cursor.HasOnlyCachedMarks;
+            if (isCached)
+            {
+                _mayHoldHub = true;
+            }
+
+            _wakeUps.Wake(inline: isCached);
         }
     }
 
