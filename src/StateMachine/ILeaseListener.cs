@@ -22,7 +22,8 @@ public interface ILeaseListener
     void Ended(long id, long created);
 
     /// <summary>A table was dropped, and may have left leases over, which the leader must end.</summary>
-    void TableDropped() { }
+    /// <param name="revision">The revision of the drop.</param>
+    void TableDropped(long revision) { }
 
     /// <summary>
     /// All rows were replaced. The listener must reload the leases from <see cref="SystemTables.Leases"/>.

@@ -68,7 +68,7 @@ internal sealed partial class EntryApplication
         if (isLazy)
         {
             _rows.LeftOverDrop = overlay.Revision;
-            _leaseEvents.Add(LeaseEvent.TableDropped);
+            _leaseEvents.Add(LeaseEvent.TableDropped(overlay.Revision));
         }
         else
         {

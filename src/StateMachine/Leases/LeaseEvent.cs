@@ -6,6 +6,9 @@ namespace RaftCluster.StateMachine.Leases;
 /// <param name="LeftMs">The time to its deadline, for a lease whose deadline is replicated between sites.</param>
 internal readonly record struct LeaseEvent(long Id, long Created, long TtlMs, long? LeftMs = null)
 {
-    /// <summary>Stands for <see cref="ILeaseListener.TableDropped"/>. No lease has the id 0.</summary>
-    public static LeaseEvent TableDropped => default;
+    /// <summary>No lease has this id.</summary>
+    public const long IdOfDrop = 0;
+
+    /// <summary>Stands for <see cref="ILeaseListener.TableDropped"/>.</summary>
+    public static LeaseEvent TableDropped(long revision) => new(IdOfDrop, Created: revision, TtlMs: 0);
 }

@@ -454,9 +454,9 @@ public sealed partial class RowStore : IStateMachine
         // Only a lease whose deadline is replicated between sites has leftMs. An ended lease has a TTL of 0.
         foreach (var (id, created, ttlMs, leftMs) in events)
         {
-            if (id == LeaseEvent.TableDropped.Id)
+            if (id == LeaseEvent.IdOfDrop)
             {
-                listener.TableDropped();
+                listener.TableDropped(revision: created);
             }
             else if (leftMs is { } remainingMs)
             {

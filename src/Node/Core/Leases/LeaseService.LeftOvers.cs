@@ -11,58 +11,55 @@ namespace RaftCluster.Node.Core.Leases;
 /// </content>
 public sealed partial class LeaseService
 {
-    // A search reads all leases, and on a full disk each one finds the same.
-    private static readonly TimeSpan _searchPause = TimeSpan.FromSeconds(1);
+    // On a full disk, each attempt leaves the same leases.
+    private static readonly TimeSpan _sweepPause = TimeSpan.FromSeconds(1);
 
     /// <inheritdoc/>
-    public void TableDropped()
+    public void TableDropped(long revision)
     {
         lock (_gate)
         {
-            _ = _tenure?.Drops.Writer.TryWrite(true);
+            _ = _tenure?.Drops.Writer.TryWrite(revision);
         }
     }
 
     /// <summary>Ends the left-over leases now and after each drop, until the tenure ends.</summary>
     private async Task EndLeftOversAsync(Tenure tenure)
     {
+        var leftOvers = new LeftOverSearch(_store, tenure.Cancellation);
+        leftOvers.AddEarlierDrops();
+        var swept = 0L;
         while (true)
         {
-            var (drop, leases) = FindLeftOvers(tenure);
-            if (drop == 0)
+            if (swept == leftOvers.Drop)
             {
-                _ = await tenure.Drops.Reader.ReadAsync(tenure.Cancellation);
-                continue;
+                leftOvers.AddDrop(await tenure.Drops.Reader.ReadAsync(tenure.Cancellation));
             }
 
-            foreach (var batch in leases.Chunk(MaxLeasesPerEntry))
+            while (tenure.Drops.Reader.TryRead(out var drop))
+            {
+                leftOvers.AddDrop(drop);
+            }
+
+            foreach (var batch in leftOvers.Leases.Chunk(MaxLeasesPerEntry))
             {
                 await EndAsync(tenure, Take(tenure, batch), mayBeInLog: false);
             }
 
-            // Some of them may have been put back or postponed, so only a search that finds none ends the sweep.
-            if (leases.Count > 0 || await ProposeSweptAsync(tenure, drop) is not Proposal.Done)
+            // Some of them may have been put back or postponed.
+            leftOvers.RemoveEnded();
+            if (
+                leftOvers.Leases.Count == 0
+                && (swept == leftOvers.Drop || await ProposeSweptAsync(tenure, leftOvers.Drop) is Proposal.Done)
+            )
             {
-                await Task.Delay(_searchPause, _time, tenure.Cancellation);
+                swept = leftOvers.Drop;
+            }
+            else
+            {
+                await Task.Delay(_sweepPause, _time, tenure.Cancellation);
             }
         }
-    }
-
-    private (long Drop, List<DueLease> Leases) FindLeftOvers(Tenure tenure)
-    {
-        using var view = _store.Read();
-        var (drop, isLeftOver) = (LeftOverLeases.DropOf(view), LeftOverLeases.In(view));
-        List<DueLease> leases = [];
-        foreach (var row in drop == 0 ? [] : view.Range(SystemTables.Leases, KeyRange.All, view.Position.Revision))
-        {
-            tenure.Cancellation.ThrowIfCancellationRequested();
-            if (isLeftOver(row))
-            {
-                leases.Add(new DueLease(LeaseRecord.IdOf(row.Key.Span), row.Created));
-            }
-        }
-
-        return (drop, leases);
     }
 
     private List<DueLease> Take(Tenure tenure, DueLease[] leases)

@@ -36,8 +36,8 @@ internal sealed class Tenure(long term)
     /// </summary>
     public Channel<bool> Recounts { get; } = Channel.CreateBounded<bool>(1);
 
-    /// <summary>Has an item when a table was dropped since the last search for left-over leases began.</summary>
-    public Channel<bool> Drops { get; } = Channel.CreateBounded<bool>(1);
+    /// <summary>The revisions of the drops whose left-over leases have not been searched for yet.</summary>
+    public Channel<long> Drops { get; } = Channel.CreateUnbounded<long>();
 
     /// <summary>How far the lease clock is ahead of the service's monotonic time.</summary>
     public TimeSpan ClockOffset { get; set; }
