@@ -9,6 +9,8 @@ export interface RangeOptions extends ReadOptions {
   start?: string
   /** It is exclusive. */
   end?: string
+  /** Lists one level: the keys that have it after the prefix come as folders. It excludes filters and other orders. */
+  separator?: string
   /** Filters of a table, such as `logins:ge:1`. */
   where?: readonly string[]
   order?: 'asc' | 'desc'
@@ -21,6 +23,14 @@ export interface TableRangeOptions<T> extends Omit<RangeOptions, 'where'> {
   where?: readonly (Filter<T> | string)[]
   /** Rows come in the order of this index, and filters on its columns bound the scan. */
   index?: string
+}
+
+/** In a list with a `separator`, it stands for the rows whose keys begin with its key. */
+export interface Folder {
+  key: string
+  /** The key as base64, if it is not UTF-8. */
+  key64?: string
+  folder: true
 }
 
 export interface Page<Item> {
@@ -38,6 +48,7 @@ export const RANGE: Checks<TableRangeOptions<never>> = {
   prefix: text,
   start: text,
   end: text,
+  separator: text,
   where: listOf(such('a string or [column, op, value]', isFilter)),
   index: text,
   order: text,
@@ -46,5 +57,5 @@ export const RANGE: Checks<TableRangeOptions<never>> = {
 
 export const PAGE = { ...RANGE, after: text }
 
-export const queryOf = ({ prefix, start, end, where, index }: Range): Query =>
-  ({ prefix, start, end, where: where?.map(filterText), index })
+export const queryOf = ({ prefix, start, end, separator, where, index }: Range): Query =>
+  ({ prefix, start, end, separator, where: where?.map(filterText), index })

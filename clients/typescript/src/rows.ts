@@ -9,6 +9,7 @@ import { backoff, sleep } from './calls/time.js'
 import { dateFrom } from './dates.js'
 import { unlessAbsent } from './errors.js'
 import { operand } from './filters.js'
+import { History, type HistoryItem, type HistoryOptions, type HistoryPage } from './history.js'
 import { type IndexDefinition, Indexes } from './indexes.js'
 import {
   conditionOf,
@@ -30,7 +31,16 @@ import {
   type WriteOptions,
 } from './options.js'
 import { type Patch, type PatchSteps, stepsOf } from './patches.js'
-import { PAGE, type Page, queryOf, RANGE, type Range, type RangeOptions, type TableRangeOptions } from './ranges.js'
+import {
+  type Folder,
+  PAGE,
+  type Page,
+  queryOf,
+  RANGE,
+  type Range,
+  type RangeOptions,
+  type TableRangeOptions,
+} from './ranges.js'
 import type { Schemas } from './schemas.js'
 import { RowSteps } from './steps.js'
 import { UPDATE, update, type UpdateOptions } from './update.js'
@@ -72,7 +82,10 @@ abstract class Rows<Item, Options extends Range> {
     this.#path = path
   }
 
+  /** The rows and folders of one level, page by page. */
+  list(options: Options & { separator: string }): AsyncGenerator<Item | Folder, void>
   /** The rows of a range, page by page. With a leader, all pages are of one revision. */
+  list(options?: RangeOptions | Options): AsyncGenerator<Item, void>
   async* list(options?: RangeOptions | Options): AsyncGenerator<Item, void> {
     rejectSurplus(arguments, 1, 'list')
     const range = optionsFrom(options, RANGE, 'list')
@@ -85,7 +98,10 @@ abstract class Rows<Item, Options extends Range> {
     } while (after !== undefined)
   }
 
+  /** One page of `pageSize` rows and folders. */
+  page(options: Options & { separator: string, after?: string }): Promise<Page<Item | Folder>>
   /** One page of `pageSize` rows. */
+  page(options?: Options & { after?: string }): Promise<Page<Item>>
   async page(options?: Options & { after?: string }): Promise<Page<Item>> {
     rejectSurplus(arguments, 1, 'page')
     return this.#page(optionsFrom(options, PAGE, 'page'))
@@ -157,6 +173,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
   readonly #name: string
   readonly #path: string
   readonly #dates: readonly string[]
+  readonly #history: History<T>
 
   readonly indexes: Indexes<T>
 
@@ -167,6 +184,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     this.#name = textFrom(name, 'name')
     this.#path = path
     this.#dates = optionsFrom(options, TABLE, 'table').dates ?? []
+    this.#history = new History<T>(dispatcher, path, row => this.#withDates(row))
     this.indexes = new Indexes(dispatcher, `${path}/indexes`)
   }
 
@@ -233,6 +251,18 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     return this.readRow(key, options, (reply, call) => this.#withDates(jsonOf(reply, call, parseJson) as T))
   }
 
+  /** The versions and deletes of a row, newest first, as far back as the history is kept. */
+  async* history(key: string, options?: HistoryOptions): AsyncGenerator<HistoryItem<T>, void> {
+    rejectSurplus(arguments, 2, 'history')
+    yield* this.#history.list(key, options)
+  }
+
+  /** One page of a row's history, and the revision at which the kept history ends. */
+  async historyPage(key: string, options?: HistoryOptions): Promise<HistoryPage<T>> {
+    rejectSurplus(arguments, 2, 'historyPage')
+    return this.#history.page(key, options)
+  }
+
   async put(key: string, value: T, options: PutOptions = {}): Promise<Schemas['Written']> {
     rejectSurplus(arguments, 3, 'put')
     return this.writeRow('PUT', key, optionsFrom(options, PUT, 'put'), this.#json(value, 'value'))
@@ -284,7 +314,7 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
 
   /** @internal */
   protected override revived(item: TableItem<T>): TableItem<T> {
-    return { ...item, value: this.#withDates(item.value) }
+    return item.folder ? item : { ...item, value: this.#withDates(item.value) }
   }
 
   #withDates(row: T): T {
@@ -308,9 +338,12 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
 }
 
 export class KeyValues extends Rows<Schemas['Item'], RangeOptions> {
+  readonly #history: History<string>
+
   /** @internal */
   constructor(dispatcher: Dispatcher) {
     super(dispatcher, '/v1/kv')
+    this.#history = new History<string>(dispatcher, '/v1/tables/kv')
   }
 
   /** Reads a value as UTF-8. */
@@ -322,6 +355,18 @@ export class KeyValues extends Rows<Schemas['Item'], RangeOptions> {
   async getBytes(key: string, options: ReadOptions = {}): Promise<Row<Uint8Array> | undefined> {
     rejectSurplus(arguments, 2, 'getBytes')
     return this.readRow(key, options, reply => reply.body)
+  }
+
+  /** The versions and deletes of a row, newest first, as far back as the history is kept. */
+  async* history(key: string, options?: HistoryOptions): AsyncGenerator<HistoryItem<string>, void> {
+    rejectSurplus(arguments, 2, 'history')
+    yield* this.#history.list(key, options)
+  }
+
+  /** One page of a row's history, and the revision at which the kept history ends. */
+  async historyPage(key: string, options?: HistoryOptions): Promise<HistoryPage<string>> {
+    rejectSurplus(arguments, 2, 'historyPage')
+    return this.#history.page(key, options)
   }
 
   async put(

@@ -33,7 +33,7 @@ const CALLS = {
   'Rows.list': { options: ({ table }, o) => first(table.list(o)), takes: ['prefix', 'start', 'end', 'index'] },
   'Rows.page': {
     options: ({ kv }, o) => kv.page(o),
-    takes: ['prefix', 'after', 'pageSize'],
+    takes: ['prefix', 'separator', 'after', 'pageSize'],
     text: [({ table }, v) => table.page({ where: [[v, 'eq', 1]] })],
     json: [({ table }, v) => table.page({ where: [['c', 'eq', v]] })],
   },
@@ -42,6 +42,11 @@ const CALLS = {
   'Rows.touch': { text: [({ kv }, v) => kv.touch(v, 1000)], options: ({ table }, o) => table.touch('k', 1000, o) },
   'KeyValues.get': { text: [({ kv }, v) => kv.get(v)], options: ({ kv }, o) => kv.get('k', o) },
   'KeyValues.getBytes': { text: [({ kv }, v) => kv.getBytes(v)], options: ({ kv }, o) => kv.getBytes('k', o) },
+  'KeyValues.history': {
+    text: [({ kv }, v) => first(kv.history(v))],
+    options: ({ kv }, o) => first(kv.history('k', o)),
+  },
+  'KeyValues.historyPage': { text: [({ kv }, v) => kv.historyPage(v)], options: ({ kv }, o) => kv.historyPage('k', o) },
   'KeyValues.put': {
     text: [({ kv }, v) => kv.put(v, 'v')],
     body: [({ kv }, v) => kv.put('k', v)],
@@ -49,6 +54,14 @@ const CALLS = {
     takes: ['ttl'],
   },
   'Table.get': { text: [({ table }, v) => table.get(v)], options: ({ table }, o) => table.get('k', o) },
+  'Table.history': {
+    text: [({ table }, v) => first(table.history(v))],
+    options: ({ table }, o) => first(table.history('k', o)),
+  },
+  'Table.historyPage': {
+    text: [({ table }, v) => table.historyPage(v)],
+    options: ({ table }, o) => table.historyPage('k', o),
+  },
   'Table.put': {
     text: [({ table }, v) => table.put(v, {})],
     json: [({ table }, v) => table.put('k', v)],
