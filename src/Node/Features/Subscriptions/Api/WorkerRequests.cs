@@ -54,7 +54,12 @@ internal static class WorkerRequests
             // A subscription with workers may use more memory, so record this one before CatchUpAsync reads the newest
             // events. That record expires, so each pass of the loop renews it.
             subscription.Ledger.Change(static ledger => ledger.RecordWorker());
-            await subscription.Filler.CatchUpAsync(cancellation);
+
+            // The oldest events go first, so newer ones can't change a claim that is full without them.
+            if (!subscription.Ledger.Use(ledger => ledger.HasReady && ledger.Window.Lanes.Ready >= max))
+            {
+                await subscription.Filler.CatchUpAsync(cancellation);
+            }
 
             // Try to claim events, and wait for some until the time is up. Stop if the worker has disconnected, or the
             // next event would be claimed for nobody. A follower that forwarded the request passes that on.

@@ -106,6 +106,12 @@ internal sealed partial class EventWindow
     /// <summary>Whether the reader should pause. It never does while saved events still lack their lanes.</summary>
     public bool IsFull => IsLoaded && (IsAtLimit || Lanes.Ready >= EnoughReady);
 
+    /// <summary>
+    /// Whether a paused reader should continue. It waits until half of the ready events are gone, or it would open the
+    /// change log again for each event that is taken.
+    /// </summary>
+    public bool NeedsEvents => !IsFull && Lanes.Ready <= EnoughReady / 2;
+
     /// <summary>Whether <see cref="BeginRefill"/> has a lane to check.</summary>
     public bool MayNeedRefill => IsLoaded && Parked is { HasCandidates: true, IsRefilling: false };
 

@@ -68,7 +68,8 @@ internal sealed class SharedLedger(Ledger ledger, WindowBudget budget) : IEventS
 
             // The reader continues if it stopped at a full window, or if it skipped the events of a blocked key that
             // may now need them (see ParkedLanes).
-            if ((_waitsForCapacity || ledger.Window.MayNeedRefill) && !ledger.Window.IsFull)
+            var window = ledger.Window;
+            if ((_waitsForCapacity && window.NeedsEvents) || (window.MayNeedRefill && !window.IsFull))
             {
                 ReadNeeded.Raise();
             }
@@ -85,7 +86,7 @@ internal sealed class SharedLedger(Ledger ledger, WindowBudget budget) : IEventS
             return true;
         });
 
-    /// <summary>Whether the window has space. If not, freeing some raises <see cref="ReadNeeded"/>.</summary>
+    /// <summary>Whether the window has space. If not, freeing enough raises <see cref="ReadNeeded"/>.</summary>
     public bool HasCapacityToRead()
     {
         lock (_gate)
