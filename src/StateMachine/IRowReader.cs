@@ -88,6 +88,12 @@ public interface IRowReader : IDisposable
     /// <summary>The notes between two names, in their order. They are read lazily.</summary>
     IEnumerable<(byte[] Name, byte[] Value)> ReadNotes(byte[] start, byte[] exclusiveEnd) => [];
 
+    /// <summary>
+    /// A key for caches of table definitions, indexes and lineages: views that return the same instance have the same
+    /// ones. Null if that is unknown. It varies between nodes, so applying an entry must never depend on it.
+    /// </summary>
+    object? CatalogVersion => null;
+
     /// <summary>The timelines up to this view's revision.</summary>
     Timelines Timelines => new([], Position.Revision);
 

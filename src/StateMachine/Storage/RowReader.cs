@@ -29,6 +29,8 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
     public long OldestRevision => view.Floor;
 
+    public object? CatalogVersion => view.Database.Catalog.VersionAt(view.Position.Revision);
+
     /// <summary>How many of RocksDB's deletion markers this thread's reads have skipped so far.</summary>
     public long SkippedTombstones => ScannedKeys.Tombstones;
 

@@ -34,6 +34,8 @@ internal sealed class Definitions
     // The table whose writes wait while the leader checks its rows for a new definition; null for none.
     private volatile string? _held;
 
+    private volatile SharedCatalog? _shared;
+
     /// <summary>The bytes of all cached tables, including dropped ones. Guarded by the lock.</summary>
     private long _cachedBytes;
 
@@ -95,10 +97,22 @@ internal sealed class Definitions
             .Select(row => Of(Encoding.UTF8.GetString(row.Key.Span), row, rows));
 
     /// <summary>The tables that are shared with other clusters (sites).</summary>
-    public IEnumerable<Table> Shared(IRowReader rows) =>
-        rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
+    public IEnumerable<Table> Shared(IRowReader rows) => SharedCatalogOf(rows).Tables;
+
+    /// <summary>Reads the definitions only if they have changed since the last call.</summary>
+    public SharedCatalog SharedCatalogOf(IRowReader rows)
+    {
+        var version = rows.CatalogVersion;
+        if (_shared is { } cached && cached.HasVersion(version))
+        {
+            return cached;
+        }
+
+        var tables = rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
             .Select(row => Of(Encoding.UTF8.GetString(row.Key.Span), row))
             .Where(static table => !table.Definition.Sites.IsEmpty);
+        return _shared = new SharedCatalog(version, [.. tables]);
+    }
 
     public IEnumerable<Table> SharedWith(IRowReader rows, string site) =>
         Shared(rows).Where(table => table.Definition.Sites.Contains(site));

@@ -59,8 +59,8 @@ internal sealed record AdvertisedTable(
             );
 
     /// <summary>
-    /// Returns a definition as the text that is sent to other sites. Every page needs all definitions, so texts are
-    /// cached. <see cref="Changes"/> and <see cref="Former"/> are sent beside it.
+    /// Returns a definition as the text that is sent to other sites. One change lists all definitions again, so
+    /// texts are cached. <see cref="Changes"/> and <see cref="Former"/> are sent beside it.
     /// The other fields that are cleared here are each site's own state.
     /// </summary>
     public static string TextOf(TableDefinition definition) =>

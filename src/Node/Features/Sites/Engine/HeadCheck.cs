@@ -10,7 +10,13 @@ namespace RaftCluster.Node.Features.Sites;
 /// link at revision 100 would miss the next ten revisions of a site that went back to 90. <c>cursor</c> is the link's
 /// position in memory, which may be ahead of the stored one.
 /// </summary>
-internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, LinkStatus status, ILogger log)
+internal sealed partial class HeadCheck(
+    LocalSite local,
+    LinkCursor cursor,
+    LinkStatus status,
+    SettledTables settled,
+    ILogger log
+)
 {
     private const byte FirstFormatWithLeases = 3;
 
@@ -26,7 +32,8 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
         var skew = TimeSpan.FromMicroseconds(head.Clock - local.Now);
 
         // A failover must take effect even if the page is then rejected, or two sites would write the same rows.
-        await WriteFence.ApplyAsync(local, self.Name, site, head, stop);
+        var mayLoseHomes = local.Store.HasHomes && settled.Find(self, site, head) is null;
+        await WriteFence.ApplyAsync(local, self.Name, site, head, mayLoseHomes, stop);
 
         // An outdated site counts as unreachable. Its stored format makes all nodes refuse to forward writes there.
         if (head.Site.Format < SiteFormat.Current)
@@ -67,7 +74,8 @@ internal sealed partial class HeadCheck(LocalSite local, LinkCursor cursor, Link
 
         // 3. The other site no longer lists a table. If it was rolled back, it may have lost the table, not left it.
         var hasReusedRevision = HasReusedRevision(head);
-        if (!hasReusedRevision && await new Departures(local).HandleAsync(self, storedOther, head, stop))
+        var mayHaveLeft = head.LeftTables is not null || settled.Find(self, storedOther, head) is null;
+        if (!hasReusedRevision && mayHaveLeft && await new Departures(local).HandleAsync(self, storedOther, head, stop))
         {
             return true;
         }

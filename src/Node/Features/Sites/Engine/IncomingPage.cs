@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Features.Sites;
 /// </summary>
 /// <param name="followed">The tables whose initial copy is complete. The changes of others are skipped.</param>
 /// <param name="deltas">Expands the page's deltas; null if the link has requested whole rows.</param>
-internal sealed class IncomingPage(LocalSite local, List<LinkedTable> followed, DeltaExpander? deltas)
+internal sealed class IncomingPage(LocalSite local, Dictionary<string, Table> followed, DeltaExpander? deltas)
 {
     /// <summary>The transactions of a page are applied in entries of about this size.</summary>
     private const int MaxBytes = 8 << 20;
@@ -22,11 +22,6 @@ internal sealed class IncomingPage(LocalSite local, List<LinkedTable> followed, 
     private readonly Queue<SiteChange> _pending = new();
 
     private readonly Dictionary<string, Table> _writtenTables = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, Table> _followedTables = followed.ToDictionary(
-        static table => table.Local.Name,
-        static table => table.Local,
-        StringComparer.Ordinal
-    );
 
     /// <summary>Whether a change of the current transaction is buffered, and its receipt is not.</summary>
     private bool _takesReceipt;
@@ -51,9 +46,6 @@ internal sealed class IncomingPage(LocalSite local, List<LinkedTable> followed, 
     /// position must be stored even if no row is new, as when a third site has delivered the write first.
     /// </summary>
     public bool MayUnblockForwardedWrite { get; private set; }
-
-    /// <summary>Whether the link follows a table, so that its changes are applied.</summary>
-    public bool Follows(string table) => _followedTables.ContainsKey(table);
 
     /// <summary>
     /// Validates and buffers the next changes of the page. If one of them expires a row that this site has kept alive,
@@ -84,7 +76,7 @@ internal sealed class IncomingPage(LocalSite local, List<LinkedTable> followed, 
             {
                 BufferReceipt(change.Record);
             }
-            else if (_followedTables.TryGetValue(change.Table, out var table))
+            else if (followed.TryGetValue(change.Table, out var table))
             {
                 var expanded = deltas?.Expand(rows, change) ?? change;
                 bytesAddedByDeltas += expanded.Record.Length - change.Record.Length;

@@ -24,23 +24,13 @@ internal sealed class InitialCopies(LocalSite local, LinkCursor cursor, PageFetc
     /// <summary>The copy in progress, which a later call resumes after an error; null for none.</summary>
     private TableTransfer? _transfer;
 
-    /// <summary>The tables whose initial copy is complete, and that neither site has unshared since.</summary>
-    public static List<LinkedTable> FindFollowed(List<LinkedTable> tables, SiteRow site)
-    {
-        var completeCopies = site.Copied.ToHashSet();
-        return tables.FindAll(table => completeCopies.Contains(table.CopyRecord));
-    }
-
     /// <summary>The tables that are not followed yet, and can be copied now.</summary>
-    public List<LinkedTable> FindDue(List<LinkedTable> tables, List<LinkedTable> followed)
+    public List<LinkedTable> FindDue(LinkedTables tables)
     {
         // The copy is made at the link's position, or at the newest revision if no table is followed. That must not be
         // before the table's current definition (Advertised.Revision), or the table could be missing or different.
-        var copiesAtNewest = followed.Count == 0;
-        return tables
-            .Except(followed)
-            .Where(table => copiesAtNewest || table.Advertised.Revision <= cursor.LastApplied)
-            .ToList();
+        var copiesAtNewest = tables.Followed.Count == 0;
+        return tables.Uncopied.FindAll(table => copiesAtNewest || table.Advertised.Revision <= cursor.LastApplied);
     }
 
     /// <summary>Runs or resumes the initial copy of tables.</summary>

@@ -117,10 +117,10 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
 
     /// <summary>Publishes how far the link is, after it has applied a page.</summary>
     /// <param name="head">The page's head, which has the other site's state.</param>
-    /// <param name="followed">The tables whose initial copy is complete, and whose changes the link applies.</param>
-    /// <param name="tableToCopy">A table that still awaits its initial copy; null for none.</param>
-    public void NoteApplied(PageHead head, List<LinkedTable> followed, string? tableToCopy)
+    public void NoteApplied(PageHead head, LinkedTables tables)
     {
+        var tableToCopy = tables.Uncopied.FirstOrDefault()?.Local.Name;
+
         // head.Revision is the other site's newest revision, and head.Next the first that this link has not applied.
         var revisionsBehind = head.Revision - head.Next + 1;
         var isAtNewest = revisionsBehind == 0;
@@ -146,7 +146,7 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
             HasMissedHistory = State.HasMissedHistory && tableToCopy is not null,
             RemoteRound = head.Round,
             RemoteComparison = head.Compared,
-            CaughtUpHead = isAtNewest ? WithOnlyTables(head, followed) : State.CaughtUpHead,
+            CaughtUpHead = isAtNewest ? WithOnlyFollowed(head, tables) : State.CaughtUpHead,
             CaughtUpHeadAt = isAtNewest ? State.LastResponseAt : State.CaughtUpHeadAt,
         };
     }
@@ -174,10 +174,10 @@ internal sealed partial class LinkStatus(string name, TimeProvider time, ILogger
     /// Removes the tables that are not followed from a head. Jobs such as the removal of tombstones take
     /// <see cref="LinkState.CaughtUpHead"/> as proof that all changes of its tables have arrived.
     /// </summary>
-    private static PageHead WithOnlyTables(PageHead head, List<LinkedTable> tables) =>
+    private static PageHead WithOnlyFollowed(PageHead head, LinkedTables tables) =>
         head with
         {
-            Tables = [.. tables.Select(static table => table.Advertised)],
+            Tables = tables.Advertised,
         };
 
     /// <summary>

@@ -35,27 +35,26 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
     /// <param name="site">The local row about the other site, which has the stored position.</param>
     /// <param name="page">The head, and the first changes.</param>
     /// <param name="body">Streams the remaining changes.</param>
-    /// <param name="followed">The tables whose changes are applied. Those of other tables are skipped.</param>
+    /// <param name="tables">The changes of its followed tables are applied. Those of others are skipped.</param>
     /// <param name="deltas">Expands the page's deltas; null if it was requested with whole rows.</param>
     /// <returns>How many transactions the page had.</returns>
     public async Task<int> ApplyAsync(
         SiteRow site,
         SitePage page,
         PageBody body,
-        List<LinkedTable> followed,
+        LinkedTables tables,
         DeltaExpander? deltas,
         CancellationToken stop
     )
     {
         var head = page.Head;
-        var incoming = new IncomingPage(local, followed, deltas);
+        var incoming = new IncomingPage(local, tables.FollowedByName, deltas);
         Expect.That(head.Site.Id == site.Id, "a position counts only under the id that gave it");
         Expect.That(!site.IsSuspended, "a suspended link applies no page");
         await incoming.AddAsync(page.Changes, stop);
         site = await BufferRemainingChangesAsync(site, incoming, body, stop);
 
-        // A table that is not followed has just missed this page's changes, so its initial copy no longer counts.
-        var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy.Unfollowed()).ToList();
+        var copied = tables.CopiedAfterPage;
         var hasInvalidatedCopy = !copied.SequenceEqual(site.Copied);
 
         // Whether the other site has made any write since the stored position: in an earlier page, or in this one.
@@ -64,7 +63,7 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         if (
             ShouldStorePage(site, head, incoming, hasPassedWrites)
             || hasInvalidatedCopy
-            || HasEvidence(site, head, followed)
+            || HasEvidence(site, head, tables)
         )
         {
             // This site reports its position to third sites, which store it. While the other site makes no writes, this
@@ -109,7 +108,7 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
         SiteRow site,
         PageHead head,
         IncomingPage incoming,
-        List<CopiedTable> copied,
+        ImmutableArray<CopiedTable> copied,
         CancellationToken stop
     )
     {
@@ -121,7 +120,7 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
             Mark = head.Last,
             Run = head.Site.Run,
             Confirmed = head.Confirmed,
-            Copied = [.. copied],
+            Copied = copied,
             Relayed = RelayedAfter(site, head),
         };
         if (incoming.WrittenTables.Count > 0)
@@ -138,12 +137,10 @@ internal sealed class PageApplier(LocalSite local, LinkCursor cursor)
     /// Whether a head has news that is needed once the link has failed: a run for <see cref="SiteClaims"/>, or the
     /// confirmation of a change for <see cref="RivalDefinitions"/>.
     /// </summary>
-    private static bool HasEvidence(SiteRow site, PageHead head, List<LinkedTable> followed) =>
+    private static bool HasEvidence(SiteRow site, PageHead head, LinkedTables tables) =>
         head.Site.Run != site.Run
-        || followed.Exists(table =>
-            table.Local is { Definition.Sharing.OwnChange: not null, Revision: var revision }
-            && revision > site.Confirmed
-            && revision <= head.Confirmed
+        || tables.WithOwnChange.Exists(table =>
+            table.Local.Revision > site.Confirmed && table.Local.Revision <= head.Confirmed
         );
 
     /// <summary>Whether a page is worth a log entry.</summary>

@@ -43,6 +43,7 @@ internal sealed class SiteLink
     private readonly PageFetcher _fetcher;
     private readonly HeadCheck _heads;
     private readonly DefinitionSync _definitions;
+    private readonly SettledTables _settled;
     private readonly InitialCopies _copies;
     private readonly PageApplier _pages;
     private readonly ComparisonRounds _comparisons;
@@ -58,7 +59,8 @@ internal sealed class SiteLink
         _bugs = new ObjectFailures("link to", local.Time);
         _cursor = new LinkCursor(local.Time);
         _status = new LinkStatus(name, local.Time, log);
-        _heads = new HeadCheck(local, _cursor, _status, log);
+        _settled = new SettledTables(local);
+        _heads = new HeadCheck(local, _cursor, _status, _settled, log);
         _fetcher = new PageFetcher(client, _heads, new RevocationSync(local, log), local.Time);
         _definitions = new DefinitionSync(local, log);
         _copies = new InitialCopies(local, _cursor, _fetcher, _status);
@@ -131,24 +133,24 @@ internal sealed class SiteLink
 
         _cursor.NoteContact(head);
 
-        // 3. Adopt the other site's table definitions. "problem" says why some table can't be replicated, or is null.
-        var (replicable, problem) = await _definitions.ReconcileAsync(self, site, head, stop);
+        // 3. Adopt the other site's table definitions.
+        var tables = await _settled.FindOrReconcileAsync(_definitions, self, site, head, stop);
 
         // 4. A table needs its initial copy before the link can follow it, that is, apply its changes.
-        var followed = InitialCopies.FindFollowed(replicable, site);
-
         // Step 1 could not tell that a table without any copy is the same at both sites.
         if (
-            followed.Count < replicable.Count
-            && await WriteFence.DropLostHomesAsync(_local, self.Name, _name, replicable, stop)
+            tables.Uncopied.Count > 0
+            && await WriteFence.DropLostHomesAsync(_local, self.Name, _name, tables.Replicable, stop)
         )
         {
             return;
         }
 
-        if (_copies.FindDue(replicable, followed) is { Count: > 0 } tablesToCopy)
+        if (_copies.FindDue(tables) is { Count: > 0 } tablesToCopy)
         {
-            if (!await _copies.RunAsync(self, site, tablesToCopy, followed.Count > 0, head, problem, stop))
+            if (
+                !await _copies.RunAsync(self, site, tablesToCopy, tables.Followed.Count > 0, head, tables.Problem, stop)
+            )
             {
                 // The other site has lost the revision of the followed tables, so all must be copied again. The copy
                 // may have rewritten the site's row, which is therefore read again.
@@ -169,7 +171,7 @@ internal sealed class SiteLink
         int transactionCount;
         try
         {
-            transactionCount = await _pages.ApplyAsync(site, page, body, followed, deltas, stop);
+            transactionCount = await _pages.ApplyAsync(site, page, body, tables, deltas, stop);
         }
         catch when (deltas is { HasSeenDelta: true })
         {
@@ -178,11 +180,11 @@ internal sealed class SiteLink
             throw;
         }
 
-        await AdoptMovedHomesAsync(self, head, followed, stop);
+        await AdoptMovedHomesAsync(self, head, tables.WithOtherHomes, stop);
 
         // Publish the link's status. Any earlier fault has ended, so only the problem, if any, is left to show.
-        _status.ReportFault(problem);
-        _status.NoteApplied(head, followed, tableToCopy: replicable.Except(followed).FirstOrDefault()?.Local.Name);
+        _status.ReportFault(tables.Problem);
+        _status.NoteApplied(head, tables);
         if (head.Failovers?.Any(static failover => failover.IsMoving) == true)
         {
             _local.Wake();
@@ -190,7 +192,7 @@ internal sealed class SiteLink
 
         // 6. Advance a comparison, if one is due.
         (self, site) = ReadSites();
-        var hasStartedRound = await _comparisons.AdvanceAsync(self, site, head, followed, stop);
+        var hasStartedRound = await _comparisons.AdvanceAsync(self, site, head, tables.Followed, stop);
         _isCaughtUp = State is { Behind: 0, Copying: null } && !hasStartedRound;
 
         var writesKeepComing = transactionCount > 1;
@@ -219,12 +221,12 @@ internal sealed class SiteLink
     private async Task AdoptMovedHomesAsync(
         OwnSite self,
         PageHead head,
-        List<LinkedTable> followed,
+        List<LinkedTable> withOtherHomes,
         CancellationToken stop
     )
     {
-        var moves = followed
-            .Where(table => table.HasOtherHomes && table.Advertised.Revision < head.Next)
+        var moves = withOtherHomes
+            .Where(table => table.Advertised.Revision < head.Next)
             .Select(table =>
                 table.WithHomes(
                     HomeDefinition.Merge(

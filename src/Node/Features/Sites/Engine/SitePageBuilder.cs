@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Core.Tables;
@@ -61,16 +60,14 @@ internal sealed partial class SitePageBuilder
     {
         _rows = rows;
         _requesterId = requesterId;
-        var shared = definitions.Shared(rows).ToLookup(table => table.Definition.Sites.Contains(requester.Name));
-        var sharedWithRequester = shared[true];
-        var sharedWithOthersOnly = shared[false];
-        _tables = sharedWithRequester.ToDictionary(static table => table.Name, StringComparer.Ordinal);
 
         // A requesting site with a new id was restored, and the stored position refers to its old history. So the head
         // confirms none of its revisions, and reports no table as copied.
         var hasNewId = requester.Id != requesterId;
         var pulled = hasNewId ? requester with { Position = 0, Copied = [], Mark = null } : requester;
-        Head = BuildHead(self, pulled, sharedWithOthersOnly, definitions, clock);
+        var advertisement = Advertisement.For(rows, definitions, pulled);
+        _tables = advertisement.ByName;
+        Head = BuildHead(self, pulled, advertisement, clock);
     }
 
     /// <summary>The part of the head that does not depend on which changes the page has.</summary>
@@ -107,21 +104,8 @@ internal sealed partial class SitePageBuilder
             : null;
 
     /// <param name="pulled">How far this site has replicated the requester: the direction opposite to the page.</param>
-    /// <param name="sharedWithOthersOnly">The tables that this site shares, but not with the requester.</param>
-    private PageHead BuildHead(
-        OwnSite self,
-        SiteRow pulled,
-        IEnumerable<Table> sharedWithOthersOnly,
-        Definitions definitions,
-        TimeProvider clock
-    )
+    private PageHead BuildHead(OwnSite self, SiteRow pulled, Advertisement advertisement, TimeProvider clock)
     {
-        var remoteBases = pulled.Copied.ToDictionary(
-            static copy => (copy.Table, copy.LocalBase),
-            static copy => copy.RemoteBase
-        );
-        var lineageOf = TableLineage.TextsOf(_rows, _tables.Count);
-
         // A mark identifies the requester's transaction at one revision. That of any other revision is of no use.
         var confirmedMark = pulled.Mark?.Revision == pulled.Position ? pulled.Mark : null;
         var failovers = KnownFailovers.Read(_rows);
@@ -132,7 +116,7 @@ internal sealed partial class SitePageBuilder
             Time: _rows.Position.Time,
             Revision: _rows.Position.Revision,
             Confirmed: pulled.Position,
-            Tables: AdvertiseTables(remoteBases, lineageOf)
+            Tables: advertisement.Tables
         )
         {
             // By these two, the requester detects that it was rolled back.
@@ -147,50 +131,12 @@ internal sealed partial class SitePageBuilder
             Standing = StandingRow.Read(_rows),
             Revoked = RevocationNotice.LastRevision(_rows),
             // How far this site has the changes of third sites, which its pages pass on.
-            Relayed = SiteProgress.RelayedTo(pulled.Name, _rows, _tables.Values),
+            Relayed = advertisement.HasThirdSites ? SiteProgress.RelayedTo(pulled.Name, _rows, _tables.Values) : null,
             // These two tell the requester why a table is missing from Tables.
-            SharedWithOthersOnly =
-            [
-                .. sharedWithOthersOnly.Select(static table => new OtherSharing(
-                    table.Definition.Sharing.Base,
-                    table.Definition.Sharing.Edition
-                )),
-            ],
-            LeftTables = Departures.FindLeft(
-                pulled,
-                [.. _tables.Keys, .. sharedWithOthersOnly.Select(static table => table.Name)],
-                name => definitions.Find(_rows, name, _rows.Position.Revision)
-            ),
+            SharedWithOthersOnly = advertisement.SharedWithOthersOnly,
+            LeftTables = advertisement.LeftTables,
         };
     }
-
-    /// <summary>Describes the tables that are shared with the requesting site.</summary>
-    /// <param name="remoteBases">
-    /// Each site draws an id (a base) when it starts to share a table. This maps a table and its base here to its base
-    /// at the requesting site, for the tables that this site has copied from there.
-    /// </param>
-    /// <param name="lineageOf">
-    /// Returns a table's lineage as text: the sharings that it has merged with or left. By that the requesting site
-    /// checks that its table of this name is the same table.
-    /// </param>
-    private ImmutableArray<AdvertisedTable> AdvertiseTables(
-        Dictionary<(string Table, ulong LocalBase), ulong> remoteBases,
-        Func<string, string?> lineageOf
-    ) =>
-        [
-            .. _tables.Values.Select(table => new AdvertisedTable(
-                table.Name,
-                AdvertisedTable.TextOf(table.Definition),
-                table.Revision,
-                // Which of the requesting site's sharings this site is replicating; 0 until it has copied one.
-                CopiedRequesterBase: remoteBases.GetValueOrDefault((table.Name, table.Definition.Sharing.Base))
-            )
-            {
-                Lineage = lineageOf(table.Name),
-                Changes = table.Definition.Sharing.Changes,
-                Former = AdvertisedTable.FormerTextOf(table.Definition),
-            }),
-        ];
 
     public SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory);
 

@@ -30,7 +30,7 @@ internal sealed class SiteProgress
     private readonly KnownFailovers _failovers;
     private readonly Link[] _links;
     private readonly List<string> _removed;
-    private readonly Dictionary<string, Table> _sharedTables;
+    private readonly IReadOnlyDictionary<string, Table> _sharedTables;
 
     /// <summary>The names of the sites that are linked with this one, or with one of those.</summary>
     private readonly Dictionary<ulong, string> _namesByFirstId = [];
@@ -42,11 +42,9 @@ internal sealed class SiteProgress
         _failovers = KnownFailovers.Read(rows);
         _removed = [.. SiteRow.ReadRemoved(rows)];
         _links = [.. others.Select(site => new Link(site, _failovers))];
-        _sharedTables = definitions.Shared(rows).ToDictionary(static table => table.Name, StringComparer.Ordinal);
-        var names = _sharedTables
-            .Values.SelectMany(static table => table.Definition.Sites)
-            .Concat(_links.Select(static link => link.Site.Name))
-            .ToHashSet(StringComparer.Ordinal);
+        var shared = definitions.SharedCatalogOf(rows);
+        _sharedTables = shared.ByName;
+        var names = shared.Sites.Concat(_links.Select(static link => link.Site.Name)).ToHashSet(StringComparer.Ordinal);
 
         // Operators and table definitions know a site by its name, and positions by its first id. The hash in a first
         // id can't be reversed, so try each known name on it.
@@ -66,16 +64,11 @@ internal sealed class SiteProgress
 
     /// <summary>
     /// The sending side of relayed positions: how far this site has replicated third sites, to report to the site that
-    /// pulls its changes (<see cref="PageHead.Relayed"/>). Null if no table has a third site.
+    /// pulls its changes (<see cref="PageHead.Relayed"/>).
     /// </summary>
     /// <param name="tables">The tables that this site shares with the requester.</param>
-    public static ImmutableArray<SitePosition>? RelayedTo(string requester, IRowReader rows, ICollection<Table> tables)
+    public static ImmutableArray<SitePosition> RelayedTo(string requester, IRowReader rows, ICollection<Table> tables)
     {
-        if (tables.All(static table => table.Definition.Sites.Length <= 2))
-        {
-            return null;
-        }
-
         var relayed = ImmutableArray.CreateBuilder<SitePosition>();
         var failovers = KnownFailovers.Read(rows);
         var thirdSites = SiteRow.ReadAll(rows).Others.Where(site => site.Name != requester && site.Id != 0);
@@ -188,7 +181,7 @@ internal sealed class SiteProgress
     private sealed class Link(SiteRow site, KnownFailovers failovers)
     {
         private readonly bool _isLost = !failovers.Counts(site.Name) && !site.Copied.IsEmpty;
-        private readonly HashSet<ulong> _copiedBases = [.. site.Copied.Select(static copy => copy.LocalBase)];
+        private readonly IReadOnlySet<ulong> _copiedBases = CopiedLists.LocalBasesOf(site);
 
         public SiteRow Site { get; } = site;
 

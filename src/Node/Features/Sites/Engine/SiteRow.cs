@@ -257,7 +257,7 @@ internal sealed record SiteRow(
             return site;
         }
 
-        var copied = JsonSerializer.Deserialize(list.Value.Span, SiteJson.Default.CopiedTables);
+        var copied = CopiedLists.Parse(site.Name, list.Value);
         return site with { Copied = copied, CopiedAsStored = copied };
     }
 }

@@ -16,11 +16,13 @@ internal static class WriteFence
     /// <summary>Heads share the instance of an unchanged table, so each definition is parsed once.</summary>
     private static readonly ConditionalWeakTable<AdvertisedTable, TableDefinition> _parsedDefinitions = [];
 
+    /// <param name="mayLoseHomes">False if no table has homes, or both sites are known to have the same.</param>
     public static async Task ApplyAsync(
         LocalSite local,
         string self,
         SiteRow site,
         PageHead head,
+        bool mayLoseHomes,
         CancellationToken stop
     )
     {
@@ -34,7 +36,7 @@ internal static class WriteFence
             local.Wake();
         }
 
-        if (local.Store.HasHomes)
+        if (mayLoseHomes)
         {
             _ = await DropLostHomesAsync(local, self, site.Name, FindOwnHomes(local, self, site, head), stop);
         }
