@@ -1,3 +1,5 @@
+using RaftCluster.Bench.Load;
+
 namespace RaftCluster.Bench.Cost;
 
 /// <summary>One kind of request whose processor time is compared.</summary>
@@ -8,6 +10,9 @@ namespace RaftCluster.Bench.Cost;
 /// <param name="Send">Sends the request with a number, and checks the response.</param>
 internal sealed record CostRow(string Name, string Title, int Clients, int Writes, Func<CostClient, int, Task> Send)
 {
+    /// <summary>The node that gets the requests.</summary>
+    public Via Via { get; init; } = Via.Leader;
+
     /// <summary>Writes all rows, before any other.</summary>
     public static CostRow Fill { get; } =
         new("fill", "transaction of 100 new rows", 8, 0, static (client, at) => client.FillAsync(at));
@@ -22,6 +27,16 @@ internal sealed record CostRow(string Name, string Title, int Clients, int Write
         new("local", "local get", 64, 0, static (client, _) => client.GetAsync(isLocal: true)),
         new("put1", "put", 1, 1_500, static (client, _) => client.PutAsync()),
         new("get1", "linearizable get", 1, 0, static (client, _) => client.GetAsync(isLocal: false)),
+        new(
+            "follower-get1",
+            "linearizable get at a follower",
+            1,
+            0,
+            static (client, _) => client.GetAsync(isLocal: false)
+        )
+        {
+            Via = Via.Follower,
+        },
         new("range100", "range of 100 rows", 8, 0, static (client, _) => client.RangeAsync()),
         new("page", "page of 500 from a fifth of the rows", 1, 0, static (client, at) => client.PageAsync(at, false)),
         new(

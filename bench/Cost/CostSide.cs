@@ -73,7 +73,7 @@ internal sealed class CostSide(IFailoverServers servers, int rows)
 
     private async Task SendAsync(CostRow row, int count, TimeSpan duration, CostTotal total, CancellationToken stop)
     {
-        var node = await servers.NodeAsync(Via.Leader, stop);
+        var node = await servers.NodeAsync(row.Via, stop);
         var channels = Enumerable.Range(0, Connections).Select(_ => new GrpcChannel(node, Token)).ToList();
         var (begun, next) = (Stopwatch.GetTimestamp(), -1);
         try

@@ -145,7 +145,7 @@ internal sealed class RegionsRun(IFailoverServers servers, PacketNetwork network
         {
             await TimeAsync(new("session read", node, Least: 0), () => ReadAsync(Freshness.Session, session));
             await TimeAsync(
-                new("linearizable read", node, least),
+                new("linearizable read", node, node == Leader ? least : links.Between(Leader, node)),
                 () => ReadAsync(Freshness.Linearizable, token: null)
             );
         }
