@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
@@ -120,38 +121,45 @@ internal sealed class ReadRange(RangeQuery rangeQuery, bool isBound) : RowsRead
             // Such a page can end early once it has a row.
             _ => 0,
         };
-        if (rowsToCheck is { } limit)
+        using var sortMemory = rangeQuery.Sort is null ? null : call.Api.Budgets.Responses.Open(call.BudgetOwner);
+        Problem? rejected;
+        try
         {
-            string? next = null;
-            try
+            rejected = sortMemory is null ? null : await scan.SortAsync(call, pace, view, revision, sortMemory);
+            if (rejected is null && rowsToCheck is { } limit)
             {
-                next = await scan.FindEndOfPageAsync(call, pace, view, revision, limit);
-            }
-            catch
-            {
-                view.Dispose();
-                throw;
-            }
-
-            if (isJsonLines)
-            {
-                ReportScanned(call, scan);
-                if (next is not null)
+                var next = await scan.FindEndOfPageAsync(call, pace, view, revision, limit);
+                if (isJsonLines)
                 {
-                    call.Response.Headers[HeaderNames.Next] = next;
+                    ReportScanned(call, scan);
+                    if (next is not null && rangeQuery.Limit is not null)
+                    {
+                        call.Response.Headers[HeaderNames.Next] = next;
+                    }
                 }
             }
-        }
 
-        if (!rangeQuery.KeysOnly && await call.AdmitListAsync() is { } overloaded)
+            rejected ??= rangeQuery.KeysOnly ? null : await call.AdmitListAsync();
+        }
+        catch
         {
             view.Dispose();
-            await call.RejectAsync(overloaded);
+            throw;
+        }
+
+        if (rejected is not null)
+        {
+            view.Dispose();
+            await pace.EndAsync();
+            await call.RejectAsync(rejected);
             return;
         }
 
         using var budget = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
-        using var rows = new RangeWriter(call.Response.BodyWriter, isJsonLines, rangeQuery.KeysOnly, scan.Form, budget);
+        using var rows = new RangeWriter(call.Response.BodyWriter, isJsonLines, rangeQuery.KeysOnly, scan.Form, budget)
+        {
+            Columns = ChosenColumns.Of(rangeQuery.Columns),
+        };
         rows.Begin(revision);
         var slice = scan.First;
         scan.ResetScanned();

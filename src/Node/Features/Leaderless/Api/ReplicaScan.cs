@@ -45,6 +45,7 @@ internal sealed class ReplicaScan(
         var problem =
             RequestAccess.CheckRead(request, table.Name, query.Range)
             ?? RejectUnsupportedOptions(query)
+            ?? query.CheckColumns(table.Definition)
             ?? BindFilter(query, table, out filter);
         var scan = new ReplicaScan(request, table, query, options, filter);
         problem ??= await scan.FetchAsync();
@@ -175,12 +176,21 @@ internal sealed class ReplicaScan(
         return bytes;
     }
 
-    /// <summary>Rejects a read at an earlier revision, and one by an index.</summary>
+    /// <summary>Rejects a read at an earlier revision, a sort, and a read by an index.</summary>
     private static Problem? RejectUnsupportedOptions(RangeQuery query)
     {
         if (query.Revision is not null)
         {
             return TableChecks.NoHistory();
+        }
+
+        if (query.Sort is not null)
+        {
+            return Problem.Malformed(
+                "sort",
+                $"sort applies only to tables with a leader: the table {query.Table} is leaderless, and has no "
+                    + "revision at which all pages could be read; list it by key, and sort the rows in your program"
+            );
         }
 
         return query.Index is { } index ? IndexChecks.Absent(query.Table, index) : null;

@@ -56,7 +56,10 @@ internal static class LeaderlessRowsEndpoint
         using var memorySlice = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
         using var output = query.CountOnly
             ? null
-            : new RangeWriter(call.Response.BodyWriter, isNdjson, query.KeysOnly, new RowForm(table), memorySlice);
+            : new RangeWriter(call.Response.BodyWriter, isNdjson, query.KeysOnly, new RowForm(table), memorySlice)
+            {
+                Columns = ChosenColumns.Of(query.Columns),
+            };
         // Only a JSON response ends with a token from which the client can continue.
         scan.CanResume = output is not null && !isNdjson;
         output?.Begin(revision);
