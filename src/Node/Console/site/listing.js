@@ -5,8 +5,8 @@ import { plain, tree } from './json.js';
 
 const LIMIT = 50;
 
-function pathOf({ table, filters, index }, parameters) {
-  const query = new URLSearchParams(Object.entries({ index, ...parameters }).filter(([, value]) => value));
+function pathOf({ table, filters, index, sort }, parameters) {
+  const query = new URLSearchParams(Object.entries({ index, sort, ...parameters }).filter(([, value]) => value));
   filters.forEach(filter => query.append('where', filter));
   return `${rowsPath(table)}?${query}`;
 }

@@ -20,6 +20,9 @@ import { wordOf } from './types.js';
 /** A table without columns gets so many, from the members of the rows shown. */
 const MOST_GUESSED = 12;
 
+/** In the choices of Order, it marks a column. No name of an index has it. */
+const COLUMN = ':';
+
 export const title = 'Rows';
 
 export function mount(root, { parts: [stated], query }) {
@@ -28,9 +31,8 @@ export function mount(root, { parts: [stated], query }) {
   const prefix = input('prefix', { type: 'search', value: query.get('prefix') ?? '' });
   const where = input('where-filter', { type: 'search', value: query.get('where') ?? '', placeholder: 'logins:ge:1' });
   const folders = h('input', { type: 'checkbox', id: 'folders', checked: !query.has('flat'), onchange: begin });
-  const order = select('order', [['', 'Key'], ...query.getAll('index').map(name => [name])], query.get('index'), {
-    onchange: begin,
-  });
+  const order = select('order', [['', 'Key']], '', { onchange: begin });
+  choose(query.get('sort') ? COLUMN + query.get('sort') : (query.get('index') ?? ''));
   const descending = h('input', { type: 'checkbox', id: 'descending', checked: query.has('desc'), onchange: begin });
   const tables = select('table', [[table]], table, {
     onchange: () => {
@@ -49,7 +51,7 @@ export function mount(root, { parts: [stated], query }) {
     field('Keys that begin with', prefix),
     table !== 'kv' &&
       field('Where', where, 'column:op:value, with spaces between filters; op is eq ne lt le gt ge in prefix contains'),
-    table !== 'kv' && field('Order', order, 'by key, or by an index'),
+    table !== 'kv' && field('Order', order, 'by key, by a column, or by an index'),
     h(
       'div',
       { class: 'buttons' },
@@ -76,13 +78,16 @@ export function mount(root, { parts: [stated], query }) {
 
   function begin() {
     const typed = table === 'kv' ? '' : where.value.trim();
-    const [index, isDescending] = [order.value, descending.checked];
-    folders.disabled = Boolean(typed || index);
+    const [index, sort] = order.value.startsWith(COLUMN) ? ['', order.value.slice(1)] : [order.value, ''];
+    const isDescending = descending.checked;
+    folders.disabled = Boolean(typed || order.value);
     asked = {
       table,
       prefix: prefix.value,
       typed,
+      order: order.value,
       index,
+      sort,
       isDescending,
       hasFolders: folders.checked && !folders.disabled,
     };
@@ -95,6 +100,7 @@ export function mount(root, { parts: [stated], query }) {
         where: where.value,
         flat: !folders.checked,
         index,
+        sort,
         desc: isDescending,
       }).filter(([, value]) => value),
     );
@@ -124,20 +130,29 @@ export function mount(root, { parts: [stated], query }) {
       ).filter(index => index.state === 'ready');
       const choices = new Map([
         ['', 'Key'],
-        [asked.index, asked.index || 'Key'],
-        ...indexes.map(index => [index.name, `${index.name} (${index.columns.join(', ')})`]),
+        ...found.columns.map(column => [COLUMN + column.name, column.name]),
+        ...indexes.map(index => [index.name, `index ${index.name} (${index.columns.join(', ')})`]),
       ]);
       order.replaceChildren(...[...choices].map(([value, text]) => h('option', { value }, visible(text))));
-      order.value = asked.index;
+      choose(asked.order);
     }
     return found;
   }
 
-  /** A heading sorts by the key, which is the index '', or by an index that begins with its column. */
-  function heading(name, index, isNumber) {
-    const isSorted = index === asked.index;
+  /** Sets the order. A table without columns, or a link, may name one that is not among the choices yet. */
+  function choose(value) {
+    if (![...order.options].some(option => option.value === value)) {
+      order.append(h('option', { value }, visible(value.startsWith(COLUMN) ? value.slice(1) : value)));
+    }
+    order.value = value;
+  }
+
+  /** @param by the order that a click chooses: '' for the key, a column or an index; undefined for none */
+  function heading(name, by, isNumber) {
+    const isSorted = by === asked.order;
     const sort = () => {
-      [order.value, descending.checked] = [index, isSorted && !asked.isDescending];
+      choose(by);
+      descending.checked = isSorted && !asked.isDescending;
       begin();
     };
     return h(
@@ -147,7 +162,7 @@ export function mount(root, { parts: [stated], query }) {
         class: isNumber && 'number',
         'aria-sort': isSorted && (asked.isDescending ? 'descending' : 'ascending'),
       },
-      index === undefined ? name : button(name, sort, { class: 'sort', 'aria-label': `Sort by ${name}` }),
+      by === undefined ? name : button(name, sort, { class: 'sort', 'aria-label': `Sort by ${name}` }),
     );
   }
 
@@ -222,10 +237,8 @@ export function mount(root, { parts: [stated], query }) {
     const isNumber = name =>
       rows.every(row => ['number', 'null', undefined].includes(row.node?.members?.get(name)?.type));
     const isTime = name => definition.columns?.some(column => column.name === name && wordOf(column) === 'time');
-    const indexOf = name => {
-      const fitting = indexes.filter(index => index.columns[0] === name).map(index => index.name);
-      return fitting.includes(asked.index) ? asked.index : fitting[0];
-    };
+    const leading = indexes.find(index => index.name === asked.index)?.columns[0];
+    const orderOf = name => (name === leading ? asked.index : COLUMN + name);
     const values = isWhole
       ? [
           {
@@ -240,7 +253,7 @@ export function mount(root, { parts: [stated], query }) {
       : names.map(name => ({
           name: visible(short(name, 60)),
           class: isTime(name) ? 'value time' : isNumber(name) ? 'value number' : 'value',
-          index: indexOf(name),
+          order: definition.leaderless || name === '' ? undefined : orderOf(name),
           cell: row => (isTime(name) ? timeOf : valueOf)(row.node?.members?.get(name)),
         }));
     const expiry = row => expiryText({ lease: row.leaseText ?? row.lease, ttlMs: row.ttlMs });
@@ -324,7 +337,7 @@ export function mount(root, { parts: [stated], query }) {
             'tr',
             {},
             heading('Key', '', false),
-            columns.map(column => heading(column.name, column.index, column.class.includes('number'))),
+            columns.map(column => heading(column.name, column.order, column.class.includes('number'))),
           ),
         ),
         h('tbody', {}, entries.filter(entry => entry.folder).map(folderLine), rows.map(rowLine)),
