@@ -356,6 +356,17 @@ public sealed partial class TableTests : IDisposable
         Assert.Equal(filter, Filter.Equal("a", typed).ToString());
 
     [Fact]
+    public void Lists_prefixes_and_elements_stay_values()
+    {
+        Assert.Equal("""a:in:["x\",\"y","null",null]""", Filter.In("a", "x\",\"y", "null", null).ToString());
+        Assert.Equal("a:in:[1,9223372036854775807]", Filter.In("a", 1, long.MaxValue).ToString());
+        Assert.Equal("""a:in:["1970-01-01T00:00:00.0000000Z"]""", Filter.In("a", DateTimeOffset.UnixEpoch).ToString());
+        Assert.Equal("a:prefix:\"\\\"x\\\"\"", Filter.Prefix("a", "\"x\"").ToString());
+        Assert.Equal("a:contains:\"5\"", Filter.Contains("a", "5").ToString());
+        Assert.Equal(Filter.Parse("a:contains:5"), Filter.Contains("a", 5));
+    }
+
+    [Fact]
     public async Task A_table_that_is_not_there_is_no_absent_row()
     {
         for (var call = 0; call < 3; call++)

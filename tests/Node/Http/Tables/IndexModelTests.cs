@@ -50,7 +50,7 @@ public sealed class IndexModelTests
         ["u"],
         ["d"],
     ];
-    private static readonly string[] _operators = ["eq", "ne", "lt", "le", "gt", "ge"];
+    private static readonly string[] _operators = ["eq", "ne", "lt", "le", "gt", "ge", "in", "prefix"];
 
     [Theory, InlineData(1), InlineData(2), InlineData(3)]
     public async Task Every_query_through_an_index_equals_a_scan(int seed)
@@ -181,32 +181,34 @@ public sealed class IndexModelTests
         var like = rows.Count > 0 && random.Next(4) > 0 ? Pick(random, rows).Value : default(JsonElement?);
         var filters = columns[..equal]
             .Select(column =>
-                (column, op: 0, value: like?.GetProperty(column).GetRawText() ?? Pick(random, _values[column]))
+                FilterOn(
+                    random,
+                    column,
+                    random.Next(3) == 0 ? Comparison.In : Comparison.Equal,
+                    like?.GetProperty(column).GetRawText()
+                )
             )
             .ToList();
         for (var more = random.Next(3); more > 0; more--)
         {
             var column =
                 equal < columns.Length && random.Next(4) > 0 ? columns[equal] : Pick(random, [.. _values.Keys]);
-            filters.Add((column, random.Next(_operators.Length), Pick(random, _values[column])));
+            var last = column is "s" or "u" ? Comparison.Prefix : Comparison.In;
+            filters.Add(FilterOn(random, column, (Comparison)random.Next(1, (int)last + 1), value: null));
         }
 
         var prefix = random.Next(4) == 0 ? $"k{random.Next(1, 4)}" : "";
         var matches = rows.FindAll(row =>
             row.Key.StartsWith(prefix, StringComparison.Ordinal)
             && filters.All(filter =>
-                JsonValues.Holds(
-                    row.Value.GetProperty(filter.column),
-                    (Comparison)(filter.op + 1),
-                    JsonElement.Parse(filter.value)
-                )
+                JsonValues.Holds(row.Value.GetProperty(filter.column), filter.op, JsonElement.Parse(filter.value))
             )
         );
         var query =
             $"/v1/tables/t/rows?rev={revision}{(prefix.Length > 0 ? $"&prefix={prefix}" : "")}"
             + string.Concat(
                 filters.Select(filter =>
-                    $"&where={filter.column}:{_operators[filter.op]}:{Uri.EscapeDataString(filter.value)}"
+                    $"&where={filter.column}:{_operators[(int)filter.op - 1]}:{Uri.EscapeDataString(filter.value)}"
                 )
             );
         var ordered = matches.OrderBy(
@@ -221,6 +223,23 @@ public sealed class IndexModelTests
             $"{query}&index={string.Concat(columns)}",
             [.. ordered.Select(row => row.Key)]
         );
+    }
+
+    private static (string column, Comparison op, string value) FilterOn(
+        Random random,
+        string column,
+        Comparison op,
+        string? value
+    )
+    {
+        value ??= Pick(random, _values[column]);
+        var others = Enumerable.Range(0, random.Next(4)).Select(_ => Pick(random, _values[column]));
+        return op switch
+        {
+            Comparison.In => (column, op, $"[{string.Join(',', others.Append(value))}]"),
+            Comparison.Prefix when value == "null" => (column, op, "\"\""),
+            _ => (column, op, value),
+        };
     }
 
     private static int Compare(string[] columns, JsonElement left, JsonElement right) =>
