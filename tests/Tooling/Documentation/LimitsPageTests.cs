@@ -43,6 +43,7 @@ public sealed class LimitsPageTests
         ["stored rows that a transaction parses"] = ParsedRows.MaxBytes,
         ["`limit` of a list"] = RangeParameters.MaxPageSize,
         ["`where` filters of a list"] = RangeParameters.MaxFilters,
+        ["values of an `in`"] = Operands.MaxValues,
         ["`Idempotency-Key`"] = CallerOptions.MaxIdempotencyKeyLength,
         ["members of a cluster"] = ClusterConfiguration.MaximumMembers,
         ["leader changes that a session token survives"] = Timelines.MaxCount,
