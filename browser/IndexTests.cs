@@ -47,6 +47,10 @@ public sealed class IndexTests
             ("land:eq:AR, all people:gt:5", "1 row with land = “AR” and all people > 5"),
             ("land:eq:\"AR, land:eq:x\"", "0 rows with land = “AR, land:eq:x”"),
             ("founded:ge:2027-03-01T11:00:00+01:00", "1 row with founded ≥ 2027-03-01T11:00:00+01:00"),
+            (
+                """land:in:["x, land:eq:y"] land:prefix:A""",
+                """0 rows with land in ["x, land:eq:y"] and land starts with “A”"""
+            ),
             ("", "3 rows"),
         ];
         await stage.ShowAsync(stage.Leader, "rows/towns");

@@ -65,6 +65,13 @@ await todos.update('a', () => ({ done: true }))
 // @ts-expect-error A filter has its column's type.
 await orders.count({ where: [['placed', 'ge', 7]] })
 
+const posts = client.table<{ title: string, likes: number, tags?: string[] }>('posts')
+await posts.count({ where: [['likes', 'in', [1, 2]], ['title', 'prefix', 'A'], ['tags', 'contains', 'tea']] })
+posts.row('a').where('tags', 'contains', 'tea')
+
+// @ts-expect-error Only text has a prefix.
+await posts.count({ where: [['likes', 'prefix', '1']] })
+
 // @ts-expect-error A put in a transaction has the table's type.
 todos.row('a').put({ title: 'Tea' })
 
