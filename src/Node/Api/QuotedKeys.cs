@@ -9,6 +9,7 @@ namespace RaftCluster.Node.Api;
 /// <remarks>
 /// Nodes below <see cref="EntryFormats.UnquotedKeys"/> take the quotes as a part of the key. A retry may reach such a
 /// node, so a new outcome is stored without the quotes only if there is none, and no other site that could have one.
+/// The leader chooses, because a follower's rows may lack the outcome.
 /// </remarks>
 internal static class QuotedKeys
 {
@@ -18,7 +19,6 @@ internal static class QuotedKeys
     /// <summary>Chooses the spelling that has an outcome, or else the one that every retry will look for.</summary>
     public static IdempotencyOptions Choose(NodeServices node, IdempotencyOptions quoted, IdempotencyOptions bare)
     {
-        // The version is read first, so that the rows have all outcomes from before it.
         var isUnquoted = node.Consensus.StateVersion >= EntryFormats.UnquotedKeys && node.Sites.Sessions.Self is null;
         using var rows = node.Store.Read();
         return rows.FindStoredOutcome(quoted) is null && (isUnquoted || rows.FindStoredOutcome(bare) is not null)

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.IO.Compression;
 using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
@@ -24,6 +25,12 @@ internal sealed class Collector : IAsyncDisposable
 
     /// <summary>What it has.</summary>
     public IReadOnlyList<CollectedSpan> Spans => [.. _spans];
+
+    /// <summary>Whether it responds to the next request with 503.</summary>
+    public bool IsBusyOnce { get; set; }
+
+    /// <summary>The headers of the last request.</summary>
+    public IReadOnlyDictionary<string, string>? Headers { get; private set; }
 
     /// <summary>Starts it.</summary>
     /// <param name="protocols">HTTP/1.1, or HTTP/2 for gRPC: without encryption it is the one or the other.</param>
@@ -58,8 +65,19 @@ internal sealed class Collector : IAsyncDisposable
 
     private async Task TakeAsync(HttpContext http)
     {
+        Headers = http.Request.Headers.ToDictionary(header => header.Key, header => header.Value.ToString());
         using var body = new MemoryStream();
-        await http.Request.Body.CopyToAsync(body, http.RequestAborted);
+        await using var gzip = new GZipStream(http.Request.Body, CompressionMode.Decompress, leaveOpen: true);
+        var sent = http.Request.Headers.ContentEncoding == "gzip" ? gzip : http.Request.Body;
+        await sent.CopyToAsync(body, http.RequestAborted);
+        if (IsBusyOnce)
+        {
+            IsBusyOnce = false;
+            http.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
+            http.Response.Headers.RetryAfter = "1";
+            return;
+        }
+
         var isGrpc = http.Request.Path == Grpc;
         // A gRPC message stands behind a byte that says it is not compressed, and its length.
         Array.ForEach([.. CollectedSpan.Read(isGrpc ? body.ToArray()[5..] : body.ToArray())], _spans.Enqueue);

@@ -147,6 +147,35 @@ public sealed class TracingTests
     }
 
     [Fact]
+    public async Task Exporter_obeys_its_variables_and_retries_a_busy_collector()
+    {
+        await using var collector = await Collector.StartAsync(HttpProtocols.Http1);
+        collector.IsBusyOnce = true;
+        await using var cluster = await TestCluster.StartAsync(1);
+        var node = cluster.Nodes.Single();
+        Assert.Equal(0, await node.StopAsync());
+        node.Start(
+            new Dictionary<string, string>
+            {
+                ["OTEL_EXPORTER_OTLP_ENDPOINT"] = collector.Url,
+                ["OTEL_EXPORTER_OTLP_PROTOCOL"] = "http/json",
+                ["OTEL_EXPORTER_OTLP_HEADERS"] = "scopes=a%2Cb,team=c",
+                ["OTEL_EXPORTER_OTLP_TRACES_COMPRESSION"] = "gzip",
+                ["OTEL_EXPORTER_OTLP_TIMEOUT"] = "120000",
+                ["OTEL_TRACES_SAMPLER"] = "parentbased_always_off",
+                ["OTEL_BSP_SCHEDULE_DELAY"] = "100",
+            }
+        );
+        await node.ReadyAsync();
+        var (trace, parent) = NewTrace();
+        Assert.Equal(201, (await node.Client.PutAsync("a", "1", ("traceparent", parent))).Status);
+
+        Assert.Equal(4, (await collector.HasAsync(trace, 4)).Length);
+        var headers = collector.Headers!;
+        Assert.Equal(("a,b", "c", "gzip"), (headers["scopes"], headers["team"], headers["Content-Encoding"]));
+    }
+
+    [Fact]
     public async Task Rejection_names_its_trace_and_an_admin_action_is_in_both_audit_logs()
     {
         await using var cluster = await TestCluster.StartAsync(3, "--election-timeout", "5s");

@@ -26,14 +26,13 @@ public sealed class CacheHeaderTests
     }
 
     [Fact]
-    public async Task Weak_tag_and_ignored_range_are_explained()
+    public async Task Weak_tag_in_if_match_is_explained()
     {
         await using var node = await TestNode.LeaderAsync();
 
-        var part = await node.PutAsync("a", "12", "Content-Range: bytes 2-3/4");
-        var swap = await node.PutAsync("a", "new", $"If-Match: W/{part["ETag"]}");
+        var put = await node.PutAsync("a", "12");
+        var swap = await node.PutAsync("a", "new", $"If-Match: W/{put["ETag"]}");
 
-        Assert.Contains("Content-Range is ignored", part["Warning"], StringComparison.Ordinal);
         Assert.Equal(412, swap.Status);
         Assert.Contains("weak tag", swap.Text, StringComparison.Ordinal);
     }

@@ -429,7 +429,7 @@ public sealed class TransactionTests
 
     [Theory]
     [InlineData("If-Match: \"1\"", 400)]
-    [InlineData("Content-Type: text/plain", 415)]
+    [InlineData("Content-Type: text/html", 415)]
     public async Task Transaction_headers_are_checked_too(string header, int status)
     {
         await using var node = await SomeRowsAsync();

@@ -77,7 +77,7 @@ internal sealed class ForwardedItems(BatchItem[] allItems, Decision[] allDecisio
         {
             // An item that depends on the leader's rows has no transaction here. Null then forwards the request.
             var transaction = Undecided[at].PrepareOnFollower(request);
-            if (transaction.IsEmpty)
+            if (transaction.IsEmpty || QuotedKeys.IsQuoted(Undecided[at].Key))
             {
                 return null;
             }

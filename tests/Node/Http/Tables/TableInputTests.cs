@@ -160,7 +160,7 @@ public sealed class TableInputTests
     }
 
     [Theory]
-    [InlineData("PUT", "t/rows/k", "text/plain", 415)]
+    [InlineData("PUT", "t/rows/k", "text/plain;charset=UTF-8", 200)]
     [InlineData("PUT", "t/rows/k", "application/json; charset=iso-8859-1", 415)]
     [InlineData("PUT", "t/rows/k", "application/json; charset=utf-8", 200)]
     [InlineData("PUT", "t/rows/k", "application/x-www-form-urlencoded", 200)]
@@ -190,6 +190,10 @@ public sealed class TableInputTests
             Assert.Equal(
                 ("unsupported-media-type", "Content-Type", 2),
                 (answer.Code, answer.Field, node.Store.Applied.Revision)
+            );
+            Assert.Equal(
+                verb == "PATCH" ? "application/merge-patch+json, application/json" : null,
+                answer["Accept-Patch"]
             );
         }
     }

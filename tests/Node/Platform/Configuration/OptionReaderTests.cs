@@ -127,6 +127,7 @@ public sealed class OptionReaderTests
     {
         string[] least = ["--node", "n1", "--data", "d"];
         Assert.Null(Sound(least).Otlp);
+        Assert.Null(Sound(least, (OtlpOptions.Variable, "http://collector"), ("OTEL_TRACES_EXPORTER", "none")).Otlp);
         Assert.Equal(
             new OtlpOptions(null, null, null),
             Sound(least, (OtlpOptions.TracesVariable, "http://collector:4318/v1/traces")).Otlp

@@ -1,3 +1,4 @@
+using System.IO.Compression;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
@@ -32,6 +33,9 @@ internal sealed class MockProvider : IDisposable
     /// <summary>The status at <c>/jwks</c>; 0 for no response.</summary>
     public int Status { get; set; } = 200;
 
+    /// <summary>Whether the bodies are compressed with gzip.</summary>
+    public bool Compresses { get; set; }
+
     /// <summary>How often the keys were requested.</summary>
     public int Fetches => Volatile.Read(ref _fetches);
 
@@ -61,7 +65,7 @@ internal sealed class MockProvider : IDisposable
             using var reader = new StreamReader(new NetworkStream(socket, ownsSocket: true));
             if ((await reader.ReadLineAsync())?.Split(' ') is [_, var path, _])
             {
-                await reader.BaseStream.WriteAsync(Encoding.UTF8.GetBytes(ResponseTo(path)));
+                await reader.BaseStream.WriteAsync(ResponseTo(path));
                 await reader.ReadToEndAsync();
             }
         }
@@ -71,7 +75,7 @@ internal sealed class MockProvider : IDisposable
         }
     }
 
-    private string ResponseTo(string path)
+    private byte[] ResponseTo(string path)
     {
         var body = $$"""{"issuer":"{{Url}}","jwks_uri":"{{JwksUrl ?? $"{Url}/jwks"}}"}""";
         var status = IsOnlyOAuth && path != "/.well-known/oauth-authorization-server" ? 404 : 200;
@@ -81,7 +85,21 @@ internal sealed class MockProvider : IDisposable
             (status, body) = (Status, Jwks);
         }
 
-        var headers = $"Location: {Url}/jwks\r\nContent-Length: {Encoding.UTF8.GetByteCount(body)}";
-        return status == 0 ? "" : $"HTTP/1.1 {status} Mock\r\nConnection: close\r\n{headers}\r\n\r\n{body}";
+        var bytes = Compresses ? Compress(body) : Encoding.UTF8.GetBytes(body);
+        var head =
+            $"HTTP/1.1 {status} Mock\r\nConnection: close\r\nLocation: {Url}/jwks\r\n"
+            + $"{(Compresses ? "Content-Encoding: gzip\r\n" : "")}Content-Length: {bytes.Length}\r\n\r\n";
+        return status == 0 ? [] : [.. Encoding.UTF8.GetBytes(head), .. bytes];
+    }
+
+    private static byte[] Compress(string body)
+    {
+        using var packed = new MemoryStream();
+        using (var gzip = new GZipStream(packed, CompressionLevel.Fastest))
+        {
+            gzip.Write(Encoding.UTF8.GetBytes(body));
+        }
+
+        return packed.ToArray();
     }
 }
