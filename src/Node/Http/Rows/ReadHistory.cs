@@ -22,9 +22,6 @@ internal static class ReadHistory
             ?? RowsRead.ReadRevision(in call.Query, out revision)
             ?? RangeParameters.ReadLimit(in call.Query, out limit)
             ?? call.Query.RejectUnknown("rev", "limit");
-        problem ??= call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is not allowed on the history of a row, because it has no ETag")
-            : null;
         if (problem is not null)
         {
             return call.RejectAsync(problem);
