@@ -112,7 +112,7 @@ internal sealed class IndexScan
         var indexes = TableIndex.Of(view, query.Table, revision);
         var filters = filter?.Filters ?? [];
         IndexSelection? complete = null;
-        IndexSelection? partial = null;
+        IndexSelection? leading = null;
         if (query.Index is { } name)
         {
             if (IndexChecks.FindReady(indexes, query.Table, name, out var index) is { } problem)
@@ -139,14 +139,14 @@ internal sealed class IndexScan
                     complete =
                         complete is null || RankOf(selection).CompareTo(RankOf(complete)) > 0 ? selection : complete;
                 }
-                else if (each.StaleAt == 0 && DepthOf(selection) > DepthOf(partial))
+                else if (each.StaleAt == 0 && DepthOf(selection) > DepthOf(leading))
                 {
-                    partial = selection;
+                    leading = selection;
                 }
             }
 
             scan = complete is null
-                ? TryFewEntriesInKeyOrder(view, revision, query, partial)
+                ? TryFewEntriesInKeyOrder(view, revision, query, leading)
                 : new IndexScan(complete, query);
         }
 

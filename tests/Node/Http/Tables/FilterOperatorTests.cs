@@ -6,7 +6,7 @@ using RaftCluster.Tests.StateMachine;
 namespace RaftCluster.Tests.Node.Http;
 
 /// <summary>The operators in, prefix and contains, in lists, conditions and subscriptions.</summary>
-public sealed class OperatorTests
+public sealed class FilterOperatorTests
 {
     private const string More = """
         ,{"name":"tags","type":"array","nullable":true},{"name":"x","type":"any","nullable":true},
