@@ -18,9 +18,12 @@ export interface Operands<V> {
 }
 
 /** A column, an operator and its value: `['placed', 'ge', new Date()]` or `['status', 'in', ['new', 'paid']]`. */
-export type Filter<T> = {
+export type Filter<T> = OtherFilter<T> | {
+  [K in keyof T & string]: readonly [column: K, op: Comparison, value: Exclude<T[K], undefined> | null]
+}[keyof T & string]
+
+type OtherFilter<T> = {
   [K in keyof T & string]:
-    | readonly [column: K, op: Comparison, value: Exclude<T[K], undefined> | null]
     | readonly [column: K, op: 'in', values: Operands<T[K]>['in']]
     | readonly [column: K, op: 'prefix', text: Operands<T[K]>['prefix']]
     | readonly [column: K, op: 'contains', element: Operands<T[K]>['contains']]

@@ -72,7 +72,8 @@ async function indexes({ client, name }) {
   equal(await orders.count({ where: [['customer', 'in', ['7', 'null","7']], ['placed', 'in', [day(2), day(3)]]] }), 1)
   equal(await orders.count({ where: [['customer', 'prefix', 'nu']] }), 3)
   equal(await codeOf(orders.count({ where: [['placed', 'in', [undefined]]] })), 'JSON has no value for undefined.')
-  equal((await client.transact({ if: [orders.row('b/1').where('customer', 'in', ['7', '8'])] })).succeeded, true)
+  const listed = { if: [orders.row('b/1').where('customer', 'in', ['7', '8'])], then: [orders.row('none').delete()] }
+  equal((await client.transact(listed)).succeeded, true)
   equal((await orders.get('b/1')).value.placed.getTime(), day(2).getTime())
   equal(await codeOf(orders.patch('b/1', { placed: new Date('soon') })), 'JSON has no value for Invalid Date.')
   equal(await codeOf(orders.count({ where: [['customer', 'eq', undefined]] })), 'JSON has no value for undefined.')
