@@ -50,6 +50,7 @@ public sealed partial class AccessTests : IDisposable
                 "GET /v1/tables/{table}",
                 "GET /v1/tables/{table}/rows",
                 "GET /v1/tables/{table}/rows/{key}",
+                "GET /v1/tables/{table}/history/{key}",
                 "GET /v1/tables/{table}/indexes",
                 "GET /v1/tables/{table}/indexes/{index}",
                 "GET /v1/tables/{table}/copies",

@@ -25,6 +25,8 @@ internal static class ApiTour
         200 GET /v1/kv?count=true
         400 GET /v1/kv?limit=0
         200 POST /v1/txn {"then":[{"op":"put","key64":"/g==","value64":"/w==","lease":"LARGE"}]}
+        200 GET /v1/tables/kv/history/%fe
+        200 GET /v1/kv?separator=a
         200 PUT /v1/leases/LARGE
         200 GET /v1/leases/LARGE
         200 GET /v1/leases
@@ -39,6 +41,8 @@ internal static class ApiTour
         200 PATCH /v1/tables/t/rows/r {"n":2}
         200 PUT /v1/tables/t/rows/r?lease=LARGE {"n":2}
         200 GET /v1/tables/t/rows/r
+        200 GET /v1/tables/t/history/r?limit=1
+        200 GET /v1/tables/t/rows?separator=r
         200 GET /v1/tables/t/rows
         201 PUT /v1/tables/t/columns/at {"type":"string","format":"date-time","nullable":true}
         200 PUT /v1/tables/t/columns/n {"name":"n","type":"number","nullable":true}

@@ -225,6 +225,7 @@ public sealed class DescribedAnswerTests
         await node.PutAsync("a?ttl=100ms", "1");
         await CheckAsync(node, new("200", "POST", "/v1/subscriptions/e/take?wait=1m"));
         await CheckAsync(node, new("200", "GET", "/v1/changes?from=1&op=expire&wait=1m"));
+        await CheckAsync(node, new("200", "GET", "/v1/tables/kv/history/a"));
     }
 
     private async Task<Answer> CheckAsync(TestNode node, ApiTour.Step step)

@@ -41,4 +41,21 @@ public sealed partial class EveryEndpointInputTests
             _ when operation.StartsWith("POST ", StringComparison.Ordinal) => "",
             _ => null,
         };
+
+    /// <summary>A leader with row a (1), table t (2) with row r (3), lease 4, and lock l (5).</summary>
+    private static async Task<TestNode> FilledAsync()
+    {
+        var node = await TestNode.LeaderAsync();
+        await node.PutAsync("a", "v");
+        await node.SendAsync(
+            "PUT",
+            "/v1/tables/t",
+            """{"columns":[{"name":"s","type":"string"},{"name":"n","type":"number","nullable":true}]}"""
+        );
+        await node.SendAsync("PUT", "/v1/tables/t/rows/r", """{"s":"x"}""");
+        await node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""");
+        await node.SendAsync("PUT", "/v1/locks/l?owner=me&ttl=1h");
+        Assert.Equal(5, node.Store.Applied.Revision);
+        return node;
+    }
 }

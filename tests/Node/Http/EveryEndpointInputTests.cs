@@ -33,6 +33,8 @@ public sealed partial class EveryEndpointInputTests
         ["query prefix"] = ["%ff", _long],
         ["query start"] = ["%ff", _long],
         ["query end"] = ["%ff", _long],
+        ["query separator"] = ["", "%ff", _long],
+        ["query separator /v1/kv"] = ["", "%f", _long],
         ["query limit"] = ["0", "-1", "x", "1.5", "100001"],
         ["query after"] = ["x", "AAAA"],
         ["query after /v1/sites/{name}/changes"] = ["x"],
@@ -630,21 +632,4 @@ public sealed partial class EveryEndpointInputTests
 
     private static string Member(string id, string url, string peer, string rest = "") =>
         $"{{\"id\":\"{id}\",\"url\":\"{url}\",\"peer\":\"{peer}\"{rest}}}";
-
-    /// <summary>A leader with row a (1), table t (2) with row r (3), lease 4, and lock l (5).</summary>
-    private static async Task<TestNode> FilledAsync()
-    {
-        var node = await TestNode.LeaderAsync();
-        await node.PutAsync("a", "v");
-        await node.SendAsync(
-            "PUT",
-            "/v1/tables/t",
-            """{"columns":[{"name":"s","type":"string"},{"name":"n","type":"number","nullable":true}]}"""
-        );
-        await node.SendAsync("PUT", "/v1/tables/t/rows/r", """{"s":"x"}""");
-        await node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""");
-        await node.SendAsync("PUT", "/v1/locks/l?owner=me&ttl=1h");
-        Assert.Equal(5, node.Store.Applied.Revision);
-        return node;
-    }
 }

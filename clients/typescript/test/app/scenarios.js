@@ -37,13 +37,19 @@ async function rows({ client, name }) {
   equal(await codeOf(client.table('none').get('k')), 'table-absent')
   for (const count of [1, 2, 3]) await table.insert({ title: 'new', count })
   equal((await all(table.list({ pageSize: 1, where: ['count:ge:2', 'title:eq:new'] }))).length, 2)
+  const level = await all(table.list({ prefix: 'a/', separator: '/' }))
+  equal(level.map(item => [item.key, item.folder]), [['a/../', true]])
   equal([await table.count(), await table.delete(odd), await table.delete(odd)], [4, true, false])
+  const changes = await all(table.history(odd))
+  equal(changes.map(({ op, value }) => [op, value?.count]), [['delete', undefined], ['update', 2], ['insert', 0]])
+  equal((await table.historyPage(odd, { revision })).items.map(item => item.revision), [revision])
   equal(await table.get(odd), undefined)
 
   await client.kv.put(name, Uint8Array.of(0, 255), { ttl: 600_000 })
   equal([...(await client.kv.getBytes(name)).value], [0, 255])
   const swap = { if: [{ key: name, exists: true }], then: [{ op: 'put', key: name, value: 'é' }] }
   equal([(await client.transact(swap)).succeeded, (await client.kv.get(name)).value], [true, 'é'])
+  equal((await all(client.kv.history(name))).map(item => item.value ?? item.value64), ['é', 'AP8='])
   equal((await client.request('GET', `/v1/tables/${name}`)).name, name)
 
   const carts = client.table(`${name}_carts`)

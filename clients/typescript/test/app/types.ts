@@ -8,6 +8,8 @@ const todos = client.table<Todo>('todos')
 const lock = await client.lock('jobs')
 await todos.patch('a', { done: true }, { lock, signal: lock.lost, ifRevision: (await todos.get('a'))?.revision })
 for await (const { value } of todos.list({ prefix: 'a' })) value.title.toUpperCase()
+for await (const item of todos.list({ separator: '/' })) (item.folder ? item.key : item.value.title).toUpperCase()
+for await (const { value } of todos.history('a')) value?.title.toUpperCase()
 for await (const { changes } of client.follow<Todo>({ from: 0 })) changes[0]?.after?.title.toUpperCase()
 const { role } = await client.request<Schemas['Cluster']>('GET', '/v1/cluster')
 
