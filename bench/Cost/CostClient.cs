@@ -39,6 +39,8 @@ internal sealed class CostClient(GrpcChannel channel, int rows, long filled, Can
 
     public Task PutAsync() => CallAsync("KV/Put", Put(KeyOf(_random.Next(rows)), ValueBytes));
 
+    public Task PutWatchedAsync() => CallAsync("KV/Put", Put(WatcherGroup.Key, ValueBytes));
+
     public Task GetAsync(bool isLocal) =>
         ReadAsync(new Message().Add(1, KeyOf(_random.Next(rows))).Add(7, isLocal ? 1 : 0), shown: 1, counted: 1);
 

@@ -13,6 +13,9 @@ internal sealed record CostRow(string Name, string Title, int Clients, int Write
     /// <summary>The node that gets the requests.</summary>
     public Via Via { get; init; } = Via.Leader;
 
+    /// <summary>How many watches get an event for each request.</summary>
+    public int Watchers { get; init; }
+
     /// <summary>Writes all rows, before any other.</summary>
     public static CostRow Fill { get; } =
         new("fill", "transaction of 100 new rows", 8, 0, static (client, at) => client.FillAsync(at));
@@ -49,6 +52,10 @@ internal sealed record CostRow(string Name, string Title, int Clients, int Write
         new("count", "count of all rows", 1, 0, static (client, _) => client.CountAsync()),
         new("update", "conditional update of 4 KiB", 64, 20_000, static (client, _) => client.UpdateAsync()),
         new("watch", "put, until its watch event", 1, 1_000, static (client, _) => client.WatchAsync()),
+        new("watchers", "put with 100 watchers", 8, 3_000, static (client, _) => client.PutWatchedAsync())
+        {
+            Watchers = 100,
+        },
         new("lease", "grant, put, renew and revoke", 64, 5_000, static (client, at) => client.LeaseAsync(at)),
     ];
 

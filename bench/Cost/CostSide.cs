@@ -78,9 +78,11 @@ internal sealed class CostSide(IFailoverServers servers, int rows)
         var (begun, next) = (Stopwatch.GetTimestamp(), -1);
         try
         {
+            var watching = await WatcherGroup.StartAsync(channels, row.Watchers, events: count, stop);
             var times = await Task.WhenAll(
                 Enumerable.Range(0, row.Clients).Select(at => Task.Run(() => RunClientAsync(at), stop))
             );
+            await Task.WhenAll(watching);
             total.Seconds += Stopwatch.GetElapsedTime(begun).TotalSeconds;
             Array.ForEach(times, total.Latency.Merge);
             if (row == CostRow.Fill)
