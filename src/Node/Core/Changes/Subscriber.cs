@@ -35,7 +35,7 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null)
     /// <summary>Whether it reads its changes from the store, and so needs no rendered events.</summary>
     public bool ReadsRows { get; init; }
 
-    /// <summary>The versions of rows that it takes from <see cref="CachedChanges"/> instead, if there are any.</summary>
+    /// <summary>The versions of rows that it takes from <see cref="CachedChanges"/> where it can.</summary>
     public CachedRows CachedRows { get; init; }
 
     /// <summary>

@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Leases;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Leases;
+using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Tests.Node.Core.Leases;
 
@@ -42,6 +43,36 @@ public sealed partial class LeaseKeeperTests
         leader.Store.LeaseListener = next;
         next.Start();
         await Eventually.HoldsAsync("the leases have ended", () => leader.Leases().Count == 0);
+    }
+
+    [Fact]
+    public async Task Leases_of_several_drops_end_beside_many_others()
+    {
+        await using var leader = await Leader.StartAsync();
+        leader.Consensus.Apply([.. Enumerable.Range(0, 100).Select(static row => PutWithTtl("other", row))]);
+
+        _ = FillAndDrop(leader, rows: 3);
+        _ = FillAndDrop(leader, rows: 2);
+
+        await Eventually.HoldsAsync("the leases have ended", () => IsSwept(leader));
+        Assert.Equal(100, leader.Leases().Count);
+    }
+
+    [Fact]
+    public async Task Search_after_a_drop_reads_no_unrelated_lease()
+    {
+        await using var leader = await Leader.StartAsync();
+        _ = leader.Answer(new Proposal.Overloaded());
+        leader.Consensus.Apply([.. Enumerable.Range(0, 1000).Select(static row => PutWithTtl("other", row))]);
+        var drop = FillAndDrop(leader, rows: 3);
+        var search = new LeftOverSearch(leader.Store, Cancellation);
+        var before = ScannedKeys.All;
+
+        search.AddDrop(drop);
+        search.RemoveEnded();
+
+        Assert.InRange(ScannedKeys.All - before, 0, 100);
+        Assert.Equal(3, search.Leases.Count);
     }
 
     private static bool IsSwept(Leader leader)

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.Node.Core.Identity;
 using RaftCluster.Node.Features.Sites;
 using RaftCluster.StateMachine;
@@ -167,6 +168,56 @@ public sealed class DefinitionSyncTests
             );
             using var answer = await eu.Http.SendAsync(request);
             return SitePage.Read(await answer.Content.ReadAsByteArrayAsync());
+        }
+    }
+
+    [Fact]
+    public void Sender_lists_its_tables_again_only_after_one_has_changed()
+    {
+        using var sender = new ModelSite(0, "newest", static () => 10);
+        using var receiver = new ModelSite(1, "newest", static () => 10);
+        var first = sender.Answer(receiver, from: 1).Head.Tables;
+
+        sender.Set("1", "{}");
+        Assert.Same(first[0], sender.Answer(receiver, from: 1).Head.Tables[0]);
+
+        sender.Define("""[{"name":"a","type":"string"}]""");
+        Assert.Equal(sender.Revision, sender.Answer(receiver, from: 1).Head.Tables[0].Revision);
+    }
+
+    [Fact]
+    public async Task Link_checks_its_tables_again_only_after_one_has_changed()
+    {
+        await using var eu = await StartAsync("eu");
+        await using var us = await StartAsync("us");
+        await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
+        var service = us.Services.Get<SiteService>();
+
+        // Each check makes a new list. The sites may still be storing what follows from the first copy.
+        var isSameList = false;
+        for (var write = 0; write < 100 && !isSameList; write++)
+        {
+            isSameList = await TablesAfterWriteAsync($"a{write}") == await TablesAfterWriteAsync($"b{write}");
+        }
+
+        Assert.True(isSameList);
+        await eu.WriteAsync("PUT", "/v1/tables/other", """{"sites":["eu","us"]}""");
+        await eu.WriteAsync("PUT", "/v1/tables/other/rows/1", "{}");
+        await us.WhenResponseAsync(
+            "the new table's row is here",
+            "/v1/tables/other/rows/1",
+            static row => row.Status == 200
+        );
+
+        async Task<ImmutableArray<AdvertisedTable>> TablesAfterWriteAsync(string key)
+        {
+            await eu.SetAsync(key, "{}");
+            var revision = eu.Store.Applied.Revision;
+            await Eventually.HoldsAsync(
+                "the link has the write",
+                () => service.LinkOf("eu")?.CaughtUpHead?.Revision >= revision
+            );
+            return service.LinkOf("eu")!.CaughtUpHead!.Tables;
         }
     }
 

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using RaftCluster.Node.Features.Subscriptions;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Tests.Node.Features.Subscriptions;
@@ -209,6 +210,24 @@ public sealed class LedgerTests
         Assert.Distinct(done);
         Assert.All(done.GroupBy(revision => lanes[revision - 1]), lane => Assert.Equal(lane.Order(), lane));
         Assert.Equal(lanes.Length + 1, ledger.Window.Next);
+    }
+
+    [Fact]
+    public void Reader_of_a_backlog_is_woken_once_for_a_thousand_single_jobs()
+    {
+        using var budget = new WindowBudget(new MemoryBudget("windows", 1 << 20));
+        var lanes = Enumerable.Range(0, 2000).Select(static lane => (ulong)lane).ToArray();
+        var shared = new SharedLedger(Filled(new(), lanes), budget);
+        Assert.False(shared.HasCapacityToRead());
+        var woken = shared.ReadNeeded.Next;
+
+        for (var taken = 0; taken < 1000; taken++)
+        {
+            Assert.False(woken.IsCompleted);
+            Assert.Single(shared.Change(static ledger => ledger.Claim(1)).Events);
+        }
+
+        Assert.True(woken.IsCompleted);
     }
 
     private static DeliveryOutcome.Failed Refusal(int status, int? seconds = null) =>
