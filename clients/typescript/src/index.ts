@@ -19,7 +19,7 @@ export type {
   WriteOptions,
 } from './options.js'
 export type { Patch, PatchSteps } from './patches.js'
-export type { Folder, Page, RangeOptions, TableRangeOptions } from './ranges.js'
+export type { ColumnOptions, Folder, Page, PartialItem, RangeOptions, TableRangeOptions } from './ranges.js'
 export type { RequestOptions } from './request.js'
 export type { KeyValues, Row, Table, TableOptions, TableSchema } from './rows.js'
 export type { Outcome, Problem, Schemas } from './schemas.js'

@@ -1,4 +1,4 @@
-import { type Checks, listOf, number, orNull, such, text } from './arguments/options.js'
+import { type Checks, listOf, number, orNull, such, text, texts } from './arguments/options.js'
 import type { Query } from './calls/call.js'
 import { type Filter, filterText } from './filters.js'
 import { READ, type ReadOptions } from './options.js'
@@ -23,7 +23,19 @@ export interface TableRangeOptions<T> extends Omit<RangeOptions, 'where'> {
   where?: readonly (Filter<T> | string)[]
   /** Rows come in the order of this index, and filters on its columns bound the scan. */
   index?: string
+  /** Rows come in the order of this column, with nulls first, and then of their keys. It excludes `index`. */
+  sort?: (keyof T & string) | (string & {})
 }
+
+export interface ColumnOptions<Column extends string> {
+  /** Returns only these columns of each row. */
+  columns: readonly Column[]
+}
+
+/** An item with only some columns. It has `columns` in place of `value`, so that it can't pass for a whole row. */
+export type PartialItem<Item, Column extends string> = Item extends { value: infer T }
+  ? Omit<Item, 'value'> & { columns: Pick<T, Column & keyof T> }
+  : never
 
 /** In a list with a `separator`, it stands for the rows whose keys begin with its key. */
 export interface Folder {
@@ -39,11 +51,14 @@ export interface Page<Item> {
   next: string | undefined
 }
 
-export type Range = Omit<TableRangeOptions<never>, 'where'> & { where?: readonly Parameters<typeof filterText>[0][] }
+export type Range = Omit<TableRangeOptions<never>, 'where'> & {
+  where?: readonly Parameters<typeof filterText>[0][]
+  columns?: readonly string[]
+}
 
 const isFilter = (value: unknown) => typeof value === 'string' || (Array.isArray(value) && value.length === 3)
 
-export const RANGE: Checks<TableRangeOptions<never>> = {
+export const RANGE: Checks<Range> = {
   ...READ,
   prefix: text,
   start: text,
@@ -51,6 +66,8 @@ export const RANGE: Checks<TableRangeOptions<never>> = {
   separator: text,
   where: listOf(such('a string or [column, op, value]', isFilter)),
   index: text,
+  sort: text,
+  columns: texts,
   order: text,
   pageSize: orNull(number),
 }

@@ -32,9 +32,11 @@ import {
 } from './options.js'
 import { type Patch, type PatchSteps, stepsOf } from './patches.js'
 import {
+  type ColumnOptions,
   type Folder,
   PAGE,
   type Page,
+  type PartialItem,
   queryOf,
   RANGE,
   type Range,
@@ -69,8 +71,14 @@ const ADD_COLUMN = { ...WRITE, erase: flag }
 /** Only a leaderless table accepts a patch with a `ttl`. */
 const PATCH = { ...ROW_WRITE, ttl: number }
 
+/** An item with only some columns has no `value`, which a program could write back and so erase the others. */
+function asPartial(item: unknown): unknown {
+  const { value, ...rest } = item as { value?: unknown }
+  return value === undefined ? item : { ...rest, columns: value }
+}
+
 /** What `kv` and the other tables have in common. */
-abstract class Rows<Item, Options extends Range> {
+abstract class Rows<Item, Options extends Range, Column extends string = never> {
   readonly #path: string
 
   /** @internal */
@@ -82,11 +90,17 @@ abstract class Rows<Item, Options extends Range> {
     this.#path = path
   }
 
+  /** Some columns of the rows of one level, and its folders, page by page. */
+  list<Chosen extends Column>(
+    options: Options & ColumnOptions<Chosen> & { separator: string },
+  ): AsyncGenerator<PartialItem<Item, Chosen> | Folder, void>
+  /** Some columns of the rows of a range, page by page. */
+  list<Chosen extends Column>(options: Options & ColumnOptions<Chosen>): AsyncGenerator<PartialItem<Item, Chosen>, void>
   /** The rows and folders of one level, page by page. */
   list(options: Options & { separator: string }): AsyncGenerator<Item | Folder, void>
   /** The rows of a range, page by page. With a leader, all pages are of one revision. */
   list(options?: RangeOptions | Options): AsyncGenerator<Item, void>
-  async* list(options?: RangeOptions | Options): AsyncGenerator<Item, void> {
+  async* list(options?: RangeOptions | Options): AsyncGenerator<unknown, void> {
     rejectSurplus(arguments, 1, 'list')
     const range = optionsFrom(options, RANGE, 'list')
     const owner = new Owner(this.dispatcher.tokens)
@@ -98,20 +112,30 @@ abstract class Rows<Item, Options extends Range> {
     } while (after !== undefined)
   }
 
+  /** One page of `pageSize` folders and rows, with some of their columns. */
+  page<Chosen extends Column>(
+    options: Options & ColumnOptions<Chosen> & { separator: string, after?: string },
+  ): Promise<Page<PartialItem<Item, Chosen> | Folder>>
+  /** One page of `pageSize` rows, with some of their columns. */
+  page<Chosen extends Column>(
+    options: Options & ColumnOptions<Chosen> & { after?: string },
+  ): Promise<Page<PartialItem<Item, Chosen>>>
   /** One page of `pageSize` rows and folders. */
   page(options: Options & { separator: string, after?: string }): Promise<Page<Item | Folder>>
   /** One page of `pageSize` rows. */
   page(options?: Options & { after?: string }): Promise<Page<Item>>
-  async page(options?: Options & { after?: string }): Promise<Page<Item>> {
+  async page(options?: Options & { after?: string }): Promise<Page<unknown>> {
     rejectSurplus(arguments, 1, 'page')
     return this.#page(optionsFrom(options, PAGE, 'page'))
   }
 
-  async #page(options: Range & { after?: string }, owner?: Owner): Promise<Page<Item>> {
-    const { order, pageSize: limit = 500, after } = options
-    const call = { ...readRows(this.#path, options, { ...queryOf(options), order, limit, after }), owner }
+  async #page(options: Range & { after?: string }, owner?: Owner): Promise<Page<unknown>> {
+    const { sort, order, pageSize: limit = 500, after } = options
+    const columns = options.columns ? JSON.stringify(options.columns) : undefined
+    const call = { ...readRows(this.#path, options, { ...queryOf(options), sort, columns, order, limit, after }), owner }
     const { items, next } = await this.dispatcher.json<{ items: Item[], next: string | null }>(call)
-    return { items: items.map(item => this.revived(item)), next: next ?? undefined }
+    const rows = items.map(item => this.revived(item))
+    return { items: columns ? rows.map(asPartial) : rows, next: next ?? undefined }
   }
 
   /** @internal */
@@ -169,7 +193,7 @@ abstract class Rows<Item, Options extends Range> {
 
 type TableItem<T> = Row<T> & Omit<Schemas['JsonItem'], 'value'>
 
-export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOptions<T>> {
+export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOptions<T>, keyof T & string> {
   readonly #name: string
   readonly #path: string
   readonly #dates: readonly string[]

@@ -30,7 +30,7 @@ const ended = async holding => (await holding)[Symbol.asyncDispose]()
 
 /** For each call, how to pass a value `v` as each of its arguments, and how to pass the options `o`. */
 const CALLS = {
-  'Rows.list': { options: ({ table }, o) => first(table.list(o)), takes: ['prefix', 'start', 'end', 'index'] },
+  'Rows.list': { options: ({ table }, o) => first(table.list(o)), takes: ['prefix', 'start', 'end', 'index', 'sort'] },
   'Rows.page': {
     options: ({ kv }, o) => kv.page(o),
     takes: ['prefix', 'separator', 'after', 'pageSize'],

@@ -80,6 +80,9 @@ async function indexes({ client, name }) {
   equal(await codeOf(orders.count({ where: [['placed', 'in', [undefined]]] })), 'JSON has no value for undefined.')
   const listed = { if: [orders.row('b/1').where('customer', 'in', ['7', '8'])], then: [orders.row('none').delete()] }
   equal((await client.transact(listed)).succeeded, true)
+  const [latest] = (await orders.page({ sort: 'placed', order: 'desc', prefix: 'a/', columns: ['placed'] })).items
+  equal([latest.key, Object.keys(latest.columns), latest.columns.placed.getUTCDate()], ['a/1', ['placed'], 3])
+  equal('value' in latest, false)
   equal((await orders.get('b/1')).value.placed.getTime(), day(2).getTime())
   equal(await codeOf(orders.patch('b/1', { placed: new Date('soon') })), 'JSON has no value for Invalid Date.')
   equal(await codeOf(orders.count({ where: [['customer', 'eq', undefined]] })), 'JSON has no value for undefined.')

@@ -18,6 +18,13 @@ await Promise.all([todos.count(range), todos.page(range), client.kv.count(range)
 const orders = client.table<{ placed: Date, note?: string }>('orders', { dates: ['placed'] })
 const page = await orders.page({ index: 'placed', where: [['placed', 'ge', new Date()], ['note', 'eq', null]] })
 await orders.patch('a', { placed: new Date() })
+for await (const part of orders.list({ sort: 'placed', columns: ['placed'] })) {
+  part.columns.placed.getTime()
+  // @ts-expect-error Only the chosen columns are there.
+  part.columns.note?.trim()
+  // @ts-expect-error A part of a row has no value to write back.
+  await orders.put(part.key, part.value)
+}
 await client.transact({ then: [orders.row('a').patch({ placed: page.items[0].value.placed })] })
 await client.table('any', { dates: ['at'] }).put('a', { at: new Date(), other: 1 })
 
