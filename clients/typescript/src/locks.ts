@@ -12,7 +12,7 @@ import {
 } from './arguments/options.js'
 import { type Call, jsonOf, randomId, type Reply, segment } from './calls/call.js'
 import { Dispatcher } from './calls/dispatcher.js'
-import { Owner } from './calls/owner.js'
+import { HOLDER, Owner } from './calls/owner.js'
 import { Session } from './calls/session.js'
 import { now, onAbort, sleep } from './calls/time.js'
 import { hasCode, RaftClusterError } from './errors.js'
@@ -82,7 +82,7 @@ export async function acquire(
       })
       if (!reply) continue
       const { fence, lease } = jsonOf(reply, call) as Schemas['LockHeld']
-      const grant = { name, fence, lease, session: reply.headers.get('Raft-Session') ?? undefined }
+      const grant = { name, fence, lease, session: reply.headers.get('Raft-Session') ?? undefined, [HOLDER]: user }
 
       // A waiter can't know when its lease began, so it renews the lease first.
       const renewGrant = (renewal: CallOptions) => renew(dispatcher, grant, { ...renewal, owner: user })

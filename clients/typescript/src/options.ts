@@ -160,6 +160,6 @@ export function write(method: string, path: string, options: WriteOptions, rest:
     'Raft-Session': lock?.session,
     ...rest.headers,
   }
-  const hasCallersKey = idempotencyKey !== undefined
-  return { method, path, timeout, signal, session, waitsForSites: mayBeShared(path), hasCallersKey, ...rest, headers }
+  const [waitsForSites, hasCallersKey] = [mayBeShared(path), idempotencyKey !== undefined]
+  return { method, path, timeout, signal, session, lock, waitsForSites, hasCallersKey, ...rest, headers }
 }

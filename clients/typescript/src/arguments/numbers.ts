@@ -54,6 +54,21 @@ export function parseJson(json: string): unknown {
   })
 }
 
+const TOKEN = new RegExp(String.raw`${STRING.source}|-?\d[\d.e+-]*`, 'gi')
+const BOX = /\{"rawJSON":"(-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)"\}/g
+
+const changesAsDouble = (number: string) => digitsOf(number) !== digitsOf(String(Number(number)))
+
+/** For stores that hold only plain JSON. A number that `JSON.stringify` would change becomes `{ rawJSON: text }`. */
+export function parseBoxed(json: string): unknown {
+  const box = (token: string) => !token.startsWith('"') && changesAsDouble(token) ? `{"rawJSON":"${token}"}` : token
+  return JSON.parse(json.search(LONG_NUMBER) < 0 ? json : json.replace(TOKEN, box))
+}
+
+/** Makes numbers again of the objects from `parseBoxed`. */
+export const unbox = (json: string) =>
+  json.replace(BOX, (box, number: string) => changesAsDouble(number) ? number : box)
+
 function exact(_: string, part: unknown): unknown {
   if (typeof part === 'bigint') return raw(String(part))
   if (typeof part !== 'number' && !(part instanceof Number)) return part

@@ -82,9 +82,12 @@ export function bodyFrom(value: unknown, argument: string): string | Uint8Array 
   return tag.endsWith('Buffer') ? bytes.slice() : bytes
 }
 
-/** Returns the value if its JSON says all that it holds. A property may be undefined, and is then omitted. */
-export function checkJson<T>(value: T, argument: string): T {
-  const loss = findLoss(value, '', [])
+/**
+ * Returns the value if its JSON says all that it holds. A property may be undefined, and is then omitted.
+ * @param hasBoxes Whether the JSON goes through `unbox`.
+ */
+export function checkJson<T>(value: T, argument: string, hasBoxes = false): T {
+  const loss = findLoss(value, '', { parents: [], hasBoxes })
   if (!loss) return value
   throw new TypeError(`${argument}${loss.path} ${loss.reason}.`)
 }
@@ -103,8 +106,13 @@ interface Loss { path: string, reason: string }
 
 const unfit = (what: string): Loss => ({ path: '', reason: `is ${what}, which JSON cannot hold` })
 
-/** @param parents The objects that contain this value. */
-function findLoss(given: unknown, key: string | number, parents: object[], mayOmit = false): Loss | undefined {
+interface Walk {
+  /** The objects that contain the value. */
+  parents: object[]
+  hasBoxes: boolean
+}
+
+function findLoss(given: unknown, key: string | number, walk: Walk, mayOmit = false): Loss | undefined {
   const value = afterToJson(given, key)
 
   // The `toJSON` of a Buffer gives an object, which no read turns back into bytes.
@@ -114,11 +122,11 @@ function findLoss(given: unknown, key: string | number, parents: object[], mayOm
   if (typeof value === 'boolean' || Number.isFinite(value) || (value === undefined && mayOmit)) return undefined
   if (typeof value === 'bigint' || isRawJson(value)) return undefined
   if (!isObject(value)) return unfit(describe(value))
-  if (parents.includes(value)) return unfit('a circular reference')
+  if (walk.parents.includes(value)) return unfit('a circular reference')
 
-  parents.push(value)
-  const loss = Array.isArray(value) ? findLossInArray(value, parents) : findLossInObject(value, parents)
-  parents.pop()
+  walk.parents.push(value)
+  const loss = Array.isArray(value) ? findLossInArray(value, walk) : findLossInObject(value, walk)
+  walk.parents.pop()
   return loss ?? findPrivateField(value)
 }
 
@@ -127,9 +135,9 @@ function findPrivateField(object: object): Loss | undefined {
   return name ? { path: '', reason: `has the private field ${name}, which JSON omits. Give it a toJSON` } : undefined
 }
 
-function findLossInArray(array: unknown[], parents: object[]): Loss | undefined {
+function findLossInArray(array: unknown[], walk: Walk): Loss | undefined {
   for (let at = 0; at < array.length; at++) {
-    const loss = findLoss(array[at], at, parents)
+    const loss = findLoss(array[at], at, walk)
     if (loss) return { ...loss, path: `[${at}]${loss.path}` }
   }
 
@@ -140,18 +148,18 @@ function findLossInArray(array: unknown[], parents: object[]): Loss | undefined 
 
 const BOXED = ['String', 'Number', 'Boolean']
 
-function findLossInObject(object: object, parents: object[]): Loss | undefined {
+function findLossInObject(object: object, walk: Walk): Loss | undefined {
   const [tag, names] = [tagOf(object), Object.keys(object)]
-  if (tag !== 'Object' && BOXED.includes(tag)) return findLoss(object.valueOf(), '', parents)
+  if (tag !== 'Object' && BOXED.includes(tag)) return findLoss(object.valueOf(), '', walk)
   if (hidesContent(object, tag, names.length > 0)) return unfit(describe(object))
-  if (isCopyOfRawJson(object)) return unfit('a deep copy of a JSON.rawJSON number')
+  if (!walk.hasBoxes && isCopyOfRawJson(object)) return unfit('a deep copy of a JSON.rawJSON number')
   for (const name of names) {
     const value = (object as Record<string, unknown>)[name]
 
     if (typeof value === 'function' && isMethod(object, name, value)) continue
     const loss = LONE_SURROGATE.test(name)
       ? { path: '', reason: `has a name that ${NOT_UNICODE}` }
-      : findLoss(value, name, parents, true)
+      : findLoss(value, name, walk, true)
     if (!loss) continue
     return { ...loss, path: (/^[a-z_$][\w$]*$/i.test(name) ? `.${name}` : `[${JSON.stringify(name)}]`) + loss.path }
   }

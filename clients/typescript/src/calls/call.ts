@@ -22,6 +22,8 @@ export interface Call {
   hasProgress?: boolean
   /** The user who began the work that it is a part of. By default that is who begins this call. */
   owner?: Owner
+  /** The lock that protects it. It is not sent once that lock's user has signed out. */
+  lock?: object
   /** It sends the client's session token, and takes the new one of a restored cluster. */
   followsSession?: boolean
   /** It sends the token if that may name another site, and goes on without it if a node rejects it. */

@@ -132,7 +132,9 @@ export class Dispatcher {
     let deadline = startedAt + timeout
     let rejected: string | undefined
     let hasAskedForNewer = false
-    const owner = call.owner ?? new Owner(this.tokens)
+    const holder = Owner.holding(call.lock, this.tokens)
+    const owner = call.owner ?? holder ?? new Owner(this.tokens)
+    if (holder && holder !== owner) await this.#token(call, holder, undefined, deadline, failures)
     const session = call.session ?? this.session
     const isUsersSession = call.session !== undefined || this.#isView
     const maximumWait = MAXIMUM_WAIT + 1000 * Math.floor((call.body?.length ?? 0) / SLOWEST_REPLICATION / 1000)

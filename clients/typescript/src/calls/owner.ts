@@ -6,6 +6,9 @@ const GONE = 'the user who began this has signed out'
 /** Somebody is signed in, but not the owner. */
 export class OtherUser extends SignedOut {}
 
+/** The property of a lock that has its owner. A spread keeps it, and JSON leaves it out. */
+export const HOLDER = Symbol('holder')
+
 /**
  * The user who began a call, a list, a feed, a worker, a lease, a lock or a replication. Create it when that work
  * begins. All its requests take their tokens from here, so none is sent as another user.
@@ -28,6 +31,12 @@ export class Owner {
     this.#user = user
     this.#signOuts = tokens.signOuts
     this.#earlier = tokens.run
+  }
+
+  /** The owner of a lock that the client with these tokens has acquired. Any other client has its own user. */
+  static holding(lock: object | undefined, tokens: Tokens): Owner | undefined {
+    const holder = (lock as { [HOLDER]?: Owner } | undefined)?.[HOLDER]
+    return holder && holder.#tokens === tokens ? holder : undefined
   }
 
   /** The issuer and subject, once a JWT has shown them. */

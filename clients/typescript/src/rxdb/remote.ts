@@ -1,3 +1,4 @@
+import { parseBoxed, unbox } from '../arguments/numbers.js'
 import { type Call, jsonOf, type Reply, segment, textOf } from '../calls/call.js'
 import type { Dispatcher } from '../calls/dispatcher.js'
 import type { Owner } from '../calls/owner.js'
@@ -31,7 +32,7 @@ export interface Batch {
 
 export interface Definition {
   /** It changes whenever the table's definition does. */
-  tag: string | null
+  tag: string
   /** The columns that have a merge rule. */
   merging: Schemas['Column'][]
   /** Whether the table declares no columns, so that a row may have any field. */
@@ -71,7 +72,7 @@ export class Remote {
     return writes.map(({ id, base, value, exact }, at) => {
       const place = JSON.stringify(this.locate(id)).slice(1, -1)
       const row = `${place},"value":${stringifyWith(value, exact?.value)},"base":${stringifyWith(base, exact?.base)}`
-      return `{"id":"${at}","rows":[{${row}}]}`
+      return `{"id":"${at}","rows":[{${unbox(row)}}]}`
     }).join()
   }
 
@@ -171,7 +172,7 @@ export class Remote {
       if ((jsonOf(reply, call) as Schemas['JsonRows']).items[0]?.key !== key) return absent(revision)
       text = membersOf(membersOf(text).get('items')?.slice(1, -1) ?? '').get('value') ?? ''
     }
-    return { row: JSON.parse(text) as Row, text, revision }
+    return { row: parseBoxed(text) as Row, text, revision }
   }
 
   /** Throws unless that user may read the rows. */
@@ -190,7 +191,10 @@ export class Remote {
       const { columns = [], sites } = jsonOf(reply, call) as Schemas['Definition']
       const merging = columns.filter(({ merge }) => merge === 'sum' || merge === 'set' || merge === 'map')
       const session = sites?.length ? reply.headers.get('Raft-Session') ?? undefined : undefined
-      return this.definition = { tag: reply.headers.get('ETag'), merging, isSchemaless: !columns.length, session }
+
+      // A checkpoint with the bare ETag is from a release that rounded numbers, so all rows are read again.
+      const tag = `${reply.headers.get('ETag') ?? ''} exact`
+      return this.definition = { tag, merging, isSchemaless: !columns.length, session }
     } catch (error) {
       if (!hasCode(error, 'table-absent')) throw error
       return this.definition = { tag: 'absent', merging: [], isSchemaless: false }
@@ -204,7 +208,8 @@ export class Remote {
     const options = { table: this.#table, prefix: this.prefix, from: 0, signal: end.signal }
     let events: Batch['events'] = []
     try {
-      for await (const { revision, changes, cursor, isReset } of follow<Row>(this.#dispatcher, options, this.owner)) {
+      const feed = follow<Row>(this.#dispatcher, options, this.owner, parseBoxed)
+      for await (const { revision, changes, cursor, isReset } of feed) {
         stopTimer()
         if (isReset) events = []
         events.push({ revision, changes })
@@ -225,7 +230,7 @@ export class Remote {
     const reply = await this.#dispatcher.send(call)
     const session = reply.headers.get('Raft-Session')
     if (reply.status === 204) return { events: [], next: Number(reply.headers.get('Raft-Next')), session }
-    const batch = { ...jsonOf(reply, call) as Batch, session }
+    const batch = { ...jsonOf(reply, call, parseBoxed) as Batch, session }
 
     // A node ends a batch early at a limit of its caller. Only 204 says that nothing more is there.
     return position.next && batch.events.length === 0 ? this.#batch({ next: batch.next, session }) : batch

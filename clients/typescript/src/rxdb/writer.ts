@@ -52,11 +52,13 @@ export class Writer {
       const { base, value } = change
       const columns = refusal.columns.filter(name => !value || !deepEqual(value[name], base?.[name]))
 
-      // A document hides some members of its row, and rounds numbers beyond 2^53. Neither is another's change.
+      // A document hides some members of its row, and earlier releases rounded its numbers. Neither is a change.
       const hidden = [this.#primary, '_deleted', '_attachments']
-      if (!columns.every(name => hidden.includes(name) || deepEqual(row[name], base?.[name]))) return
+      const shown = [row, JSON.parse(text) as Row].find(one =>
+        columns.every(name => hidden.includes(name) || deepEqual(one[name], base?.[name])))
+      if (!shown) return
       const refusedIn = (json: string) => new Map([...membersOf(json)].filter(([name]) => columns.includes(name)))
-      const edited = value ? new Overlay(text, row).textOf(value) : '{}'
+      const edited = value ? new Overlay(text, shown).textOf(value) : '{}'
       again.push({ ...change, exact: { base: refusedIn(text), value: refusedIn(edited) } })
     }))
     const left = await this.#upload(again)
@@ -91,7 +93,7 @@ export class Writer {
     const rebased = await Promise.all(changes.map(async change => {
       const { id, base, value } = change
       try {
-        checkJson(value, 'document')
+        checkJson(value, 'document', true)
       } catch (error) {
         // An error would block all other documents.
         refusals.set(id, { code: 'malformed', ...remote.locate(id), columns: [], detail: (error as Error).message })

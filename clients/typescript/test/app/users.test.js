@@ -239,6 +239,31 @@ test('a lock is lost with its user, and the next user neither renews nor release
   assert.ok(!sent.includes('bob'))
 })
 
+for (const option of ['token', 'currentToken']) {
+  test(`with ${option}, a write under a lock is sent only as the lock's user`, async () => {
+    let user = jwt('ada')
+    const { client, sent } = open(() => Response.json({ fence: 1, lease: 1 }), { [option]: () => user })
+    const options = { ttl: 600_000 }
+    const locks = [await client.lock('job', options), await client.elections.campaign('chair', 'ada', options)]
+    await client.kv.put('k', 'v', { lock: locks[0] })
+    assert.equal(sent.splice(0).at(-1), 'ada')
+
+    user = jwt('bob')
+    client.forgetToken()
+    for (const lock of locks) {
+      const refusal = { code: 'signed-out', outcome: 'not-applied' }
+      await assert.rejects(client.kv.put('k', 'v', { lock }), refusal)
+      await assert.rejects(client.request('POST', '/v1/txn', { body: {}, lock: { ...lock } }), refusal)
+      await assert.rejects(client.table('t').update('k', () => ({}), { lock }), refusal)
+      await client.as(jwt('cy')).kv.put('k', 'v', { lock })
+    }
+
+    // Bob has only read the row of the update.
+    assert.deepEqual(sent, ['bob', 'cy', 'bob', 'cy'])
+    await Promise.all(locks.map(lock => lock[Symbol.asyncDispose]()))
+  })
+}
+
 test('a wait for a lock does not pass to the next user', async () => {
   let user = jwt('ada')
   const held = () => (user = jwt('bob')) && problem(409, 'held')

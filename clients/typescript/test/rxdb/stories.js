@@ -140,17 +140,23 @@ await laptop.replication.discard('deep')
 await laptop.replication.discard('huge')
 await allShow('1=long 2=long 3=long 4=long 5=long a=jam! b=milk', laptop)
 
-// A row that no document shows exactly can be changed and deleted.
+// A document has long numbers exactly, and stores them again wherever they are copied.
 await laptop.todos.bulkRemove(['1', '2', '3', '4', '5'])
 for (const id of ['x', 'y']) {
   const body = `{"id":"${id}","title":"big","count":9007199254740993,"list":[{"a":"}, \\""}],"of":[9007199254740995]}`
   await fetch(`${url}/v1/tables/todos/rows/ada/${id}`, { method: 'PUT', headers: JSON_TYPE, body })
 }
 await allShow('a=jam! b=milk x=big y=big', laptop)
+const { count, of } = (await laptop.todos.findOne('y').exec()).toJSON()
+assert.deepEqual([count, ...of], [{ rawJSON: '9007199254740993' }, { rawJSON: '9007199254740995' }])
 await (await laptop.todos.findOne('x').exec()).remove()
-await laptop.patch('y', { title: 'small', count: 1, of: [7, ...(await laptop.todos.findOne('y').exec()).toJSON().of] })
+await laptop.patch('y', { title: 'small', count: 1, of: [7, ...of], copy: count, own: 1.7e18 })
 await allShow('a=jam! b=milk y=small', phone, laptop)
-assert.match(await (await fetch(`${url}/v1/tables/todos/rows/ada/y`)).text(), /"of":\[7,9007199254740995\]/)
+const stored = await (await fetch(`${url}/v1/tables/todos/rows/ada/y`)).text()
+assert.match(stored, /"of":\[7,9007199254740995\]/)
+assert.match(stored, /"copy":9007199254740993/)
+const { copy, own } = (await phone.todos.findOne('y').exec()).toJSON()
+assert.deepEqual([copy, own], [count, 1.7e18])
 assert.equal(laptop.refused.length, 2)
 
 // More documents than one page of notes get their defaults, and an idle device goes on behind a compaction.
