@@ -288,6 +288,9 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,x\nTotal,5\nZ,5", "", "Total|x=5 Z|x=5")]
     [InlineData("key,x\nA,5\nTotal,5", "--header-line 1", "A|x=5 Total|x=5")]
     [InlineData("key,candidate,salary\n1,42000,45000", "", "1|candidate=42000|salary=45000")]
+    [InlineData("key,x\n1,5\n2,unknown\n3,7", "--null unknown", "1|x=5 2|x=null 3|x=7")]
+    [InlineData("id\n7\n8\nC7", "--key id", "7|id=7 8|id=8 C7|id=C7")]
+    [InlineData("name,line1\nAda,Road 5", "--generate-keys number", "000000001|name=Ada|line1=Road 5")]
     [InlineData("key,date\n1,45292", "--column date:number", "1|date=45292")]
     public async Task Other_programs_file_is_read_as_it_was_meant(string csv, string options, string rows)
     {
@@ -303,8 +306,6 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData(',', "\"$4,000\"|$5", "number", "4000|5")]
     [InlineData(',', "52.88%|0|-", "number?", "52.88|0|null")]
     [InlineData(';', "1.150|1,5|1.219,90", "number", "1150|1.5|1219.90")]
-    [InlineData(',', "5|unknown|7", "any", "5|unknown|7")]
-    [InlineData(',', "5|#N/A|unknown|7", "any?", "5|null|unknown|7")]
     [InlineData(',', "00600|NA|10115", "string?", "00600|null|10115")]
     [InlineData(',', "900|07.5", "number", "900|7.5")]
     [InlineData(',', "true|NA|FALSE", "boolean?", "True|null|False")]
@@ -342,6 +343,8 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("key,x\n1,a", "--last-wins --keep-existing", "can't be used together")]
     [InlineData("key,x\nA,5\nTotal:,5", "", "row of totals")]
     [InlineData("key,x\n1,5\n2,about 6\n3,7", "", "--column 'x:string'")]
+    [InlineData("key,x\n1,5\n2,unknown\n3,7", "", "x has 'unknown', which is not a number such as 1234.5: --null")]
+    [InlineData("id,x\n1,5\n2,#N/A\n3,\"unknown\"\n4,7", "--key id", "line 4")]
     [InlineData("key,x\n1,2\n2,0\n3,\"2,2\"", "", "--column 'x:string'")]
     [InlineData("id,x,y\n1,\"128,256\",1.5", "--key id", "--decimal")]
     [InlineData("key,x,y\n1,\"91,267\",1.5\n2,40760,2", "", "--decimal")]
@@ -360,6 +363,8 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("{\"a\":1}\n{\"a\":2}", "--generate-keys number --null x", "--null applies only to CSV")]
     [InlineData("```json\n[{\"a\":1}]\n```", "--generate-keys number", "--format csv")]
     [InlineData("A-1,red\nA-2,blue\nA-3,red", "--generate-keys number", "--header-line 0")]
+    [InlineData("A-9,red\nA-10,blue", "--generate-keys number", "--header-line 0")]
+    [InlineData("Ada,true\nBen,false", "--generate-keys uuid", "--header-line 0")]
     [InlineData("Ada,NA\nBen,40\nCy,50", "--generate-keys number", "--header-line 0")]
     [InlineData("Ada,unknown,1\nBen,40,2\nCy,50,3", "--generate-keys number", "--header-line 0")]
     [InlineData("Ada,ada@example.org\nBen,ben@example.org", "--generate-keys number", "--header-line 0")]
@@ -441,6 +446,12 @@ public sealed class CsvTests : IAsyncLifetime
     [InlineData("string", """ "+7"|"-1" """)]
     [InlineData("string", """ "'007"|"x" """)]
     [InlineData("string", """ "2027-03-01T11:00:00+01:00" """)]
+    [InlineData("string", """ "{\"a\":1,\"b\":2}"|"{}" """)]
+    [InlineData("string", """ "[1]"|" {}"|"'[]" """)]
+    [InlineData("string", """ "\"true\""|"x" """)]
+    [InlineData("object", """ {"a":1,"b":2}|{} """)]
+    [InlineData("any", """ {"a":1}|"a"|"b,c" """)]
+    [InlineData("any", """ [1]|"[1]" """)]
     [InlineData("any", """ 1|"NA"|2|""|3 """)]
     [InlineData("any", """ "a"|"about 5"|true|7 """)]
     [InlineData("number", "1|2")]
@@ -458,17 +469,29 @@ public sealed class CsvTests : IAsyncLifetime
         Assert.Equal(await RowsAsync("a"), await RowsAsync("b"));
     }
 
-    [Theory]
-    [InlineData("id,n\n1,5\n2,NA\n3,lost\n4,6")]
-    [InlineData("""{"id":1,"n":5} {"id":2,"n":"NA"} {"id":3,"n":"lost"} {"id":4,"n":6}""")]
-    public async Task Marker_among_numbers_is_null_also_in_a_second_import(string text)
+    [Fact]
+    public async Task Marker_among_codes_is_null_also_in_a_second_run()
     {
-        foreach (var option in (string[])["--create", ""])
+        var file = FileOf("id,zip\n1,00600\n2,NA\n3,10115");
+        for (var run = 0; run < 2; run++)
         {
-            await RunAsync($"import {FileOf(text)} --table t --key id {option}");
+            await RunAsync($"import {file} --table t --key id --create");
 
-            Assert.Equal("1|id=1|n=5 2|id=2|n=null 3|id=3|n=lost 4|id=4|n=6", await CellsAsync());
+            Assert.Equal("1|id=1|zip=00600 2|id=2|zip=null 3|id=3|zip=10115", await CellsAsync());
         }
+    }
+
+    [Fact]
+    public async Task First_line_whose_cell_recurs_far_below_needs_an_option()
+    {
+        var others = Enumerable.Range(0, 200).Select(static at => $"user{at},blue\n");
+        var import = $"import {FileOf($"Ada,red\n{string.Concat(others)}Ben,red")} --table t --create";
+
+        var stopped = await RunAsync($"{import} --generate-keys number", ExitCodes.Usage);
+        var stated = await RunAsync($"{import} --generate-keys number --header-line 0");
+
+        Assert.Contains("recurs on line 202: specify --header-line 0", stopped.Error, StringComparison.Ordinal);
+        Assert.Equal("202 rows written", stated.Out.Trim());
     }
 
     [Theory, InlineData(""), InlineData("--time-zone UTC")]

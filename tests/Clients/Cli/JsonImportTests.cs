@@ -115,6 +115,7 @@ public sealed class JsonImportTests : IAsyncLifetime
     [InlineData("""{"total":1,"data":[{"id":1}]}""", "--key id", "'total, data'", "jq .data FILE")]
     [InlineData("""[{"id":1,"name":"Ada"}]""", "", "--key", "'id, name'")]
     [InlineData("""[{"id":1,"n":"5"}]""", "--key id --column n:number", "element 1", "type number")]
+    [InlineData("""[{"n":5},{"n":"lost"},{"n":7}]""", "--generate-keys number", "element 2", "--column 'n:any'")]
     [InlineData("""[{"id":1}]""", "--key id --column n:number", "'n'", "--column")]
     [InlineData("""[{"id":1,"secret":2}]""", "--key id --skip-column secert", "'secert'", "--skip-column")]
     [InlineData("""{"key":"a","value":{"secret":2}}""", "--skip-column secret", "'secret'", "can't remove")]

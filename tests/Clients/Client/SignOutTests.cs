@@ -159,6 +159,21 @@ public sealed class SignOutTests : IAsyncLifetime
         Assert.False(next.Lost.IsCancellationRequested);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Write_with_a_users_fence_is_not_sent_as_the_next_user(bool forgets)
+    {
+        using var client = Open(renews: forgets);
+        await using var held = await client.Locks.AcquireAsync("job", _long, Cancellation);
+        var fenced = new WriteOptions { Fences = [held.Fence] };
+        Assert.IsType<PutResult.Written>(await client.PutAsync("a", new byte[1], fenced, Cancellation));
+
+        SwitchTo("ben", forgets ? client : null);
+
+        await AssertSignedOutAsync(() => client.PutAsync("a", new byte[1], fenced, Cancellation));
+    }
+
     [Fact]
     public async Task Lease_is_lost_at_its_first_renewal_after_a_change_of_subject()
     {

@@ -154,6 +154,41 @@ public sealed partial class RowMapperTests
         public void Deposit(int amount) => _balance += amount;
     }
 
+    internal class Ledger
+    {
+        private long _cents;
+
+        public decimal Balance => _cents / 100m;
+
+        public void Deposit(long cents) => _cents += cents;
+
+        protected long Cents() => _cents;
+    }
+
+    internal sealed class Credit : Ledger
+    {
+        private readonly List<string> _events = [];
+
+        public int Limit { get; set; }
+
+        public List<int> Fees { get; set; } = [];
+
+        public long Available => Limit + (Cents() / 100);
+
+        public int Charges => Fees.Sum(fee => fee * Limit);
+
+        public IEnumerable<string> Events
+        {
+            get
+            {
+                foreach (var one in _events)
+                {
+                    yield return one;
+                }
+            }
+        }
+    }
+
     internal sealed record Sale(int Price, int Count)
     {
         public int Total => Price * Count;
@@ -193,6 +228,7 @@ public sealed partial class RowMapperTests
     [JsonSerializable(typeof(Ticket))]
     [JsonSerializable(typeof(Generated))]
     [JsonSerializable(typeof(Purse))]
+    [JsonSerializable(typeof(Credit))]
     [JsonSerializable(typeof(Sale))]
     [JsonSerializable(typeof(Filled))]
     [JsonSerializable(typeof(Animal))]

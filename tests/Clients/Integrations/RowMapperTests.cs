@@ -243,6 +243,38 @@ public sealed partial class RowMapperTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData(Reflection, """{"balance":70}""", "$.balance ")]
+    [InlineData(Context, """{"balance":70}""", "$.balance ")]
+    [InlineData(ShortContext, """{"balance":70}""", "$.balance ")]
+    [InlineData(Reflection, """{"limit":5,"available":75}""", "$.available ")]
+    [InlineData(Context, """{"limit":5,"available":75}""", "$.available ")]
+    [InlineData(Reflection, """{"events":["opened"]}""", "$.events ")]
+    public async Task Read_that_would_skip_a_private_fields_value_throws(string metadata, string stored, string path)
+    {
+        await _node.SendAsync("PUT", "/v1/tables/t/rows/1", stored);
+
+        var failure = await Assert.ThrowsAsync<NotSupportedException>(() =>
+            GetAsync(TableOf<Credit>(metadata, "t"), "1")
+        );
+
+        Assert.Contains(path, failure.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(Reflection)]
+    [InlineData(Context)]
+    public async Task Outdated_computed_column_is_read_beside_private_fields(string metadata)
+    {
+        var table = TableOf<Credit>(metadata, "t");
+        await table.PutAsync("1", new() { Limit = 2, Fees = [1] }, null, Cancellation);
+
+        await table.PatchAsync("1", p => p.Set(x => x.Fees, [3, 4]), null, Cancellation);
+
+        Assert.Contains("\"charges\":2", await StoredAsync("t", "1"), StringComparison.Ordinal);
+        Assert.Equal(14, (await GetAsync(table, "1")).Charges);
+    }
+
+    [Theory]
     [InlineData(Reflection)]
     [InlineData(Context)]
     public async Task Public_field_is_a_column_unless_it_is_ignored(string metadata)
