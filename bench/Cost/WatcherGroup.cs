@@ -6,8 +6,7 @@ internal static class WatcherGroup
     public const string Key = "/watched/by-all";
 
     /// <summary>Creates the watches, spread over the connections.</summary>
-    /// <param name="events">How many events each must receive.</param>
-    /// <returns>The tasks that receive them.</returns>
+    /// <returns>For each, a task that ends once it has received the given number of events.</returns>
     public static async Task<List<Task>> StartAsync(
         List<GrpcChannel> channels,
         int count,
