@@ -1,8 +1,8 @@
 /* eslint-disable prefer-rest-params -- Rest parameters would change the public types. */
 import { parseJson } from './arguments/numbers.js'
-import { type Checks, flag, number, optionsFrom, rejectSurplus, text, texts } from './arguments/options.js'
-import { bodyFrom, isObject, textFrom, wrongType } from './arguments/values.js'
-import { type Call, jsonOf, type Reply, revisionOf, segment, textOf } from './calls/call.js'
+import { type Checks, flag, number, optionsFrom, rejectSurplus, texts } from './arguments/options.js'
+import { isObject, textFrom, wrongType } from './arguments/values.js'
+import { type Call, jsonOf, type Reply, revisionOf, segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
 import { Owner } from './calls/owner.js'
 import { backoff, sleep } from './calls/time.js'
@@ -24,7 +24,6 @@ import {
   readRows,
   ROW_WRITE,
   type RowWriteOptions,
-  TEXT_TYPE,
   WRITE,
   write,
   writeForResult,
@@ -64,7 +63,6 @@ export interface TableOptions<T> {
 
 const TABLE: Checks<TableOptions<never>> = { dates: texts }
 const INSERT = { ...WRITE, ...LIFETIME }
-const KV_PUT = { ...PUT, contentType: text }
 const ENSURE = { ...WRITE, dryRun: flag }
 const ADD_COLUMN = { ...WRITE, erase: flag }
 
@@ -78,7 +76,7 @@ function asPartial(item: unknown): unknown {
 }
 
 /** What `kv` and the other tables have in common. */
-abstract class Rows<Item, Options extends Range, Column extends string = never> {
+export abstract class Rows<Item, Options extends Range, Column extends string = never> {
   readonly #path: string
 
   /** @internal */
@@ -358,51 +356,5 @@ export class Table<T extends object> extends Rows<TableItem<T>, TableRangeOption
     if (!isObject(row) || Array.isArray(row)) return row
     for (const column of this.#dates) operand((row as Record<string, unknown>)[column] ?? null, `${argument}.${column}`)
     return row
-  }
-}
-
-export class KeyValues extends Rows<Schemas['Item'], RangeOptions> {
-  readonly #history: History<string>
-
-  /** @internal */
-  constructor(dispatcher: Dispatcher) {
-    super(dispatcher, '/v1/kv')
-    this.#history = new History<string>(dispatcher, '/v1/tables/kv')
-  }
-
-  /** Reads a value as UTF-8. */
-  async get(key: string, options: ReadOptions = {}): Promise<Row<string> | undefined> {
-    rejectSurplus(arguments, 2, 'get')
-    return this.readRow(key, options, textOf)
-  }
-
-  async getBytes(key: string, options: ReadOptions = {}): Promise<Row<Uint8Array> | undefined> {
-    rejectSurplus(arguments, 2, 'getBytes')
-    return this.readRow(key, options, reply => reply.body)
-  }
-
-  /** The versions and deletes of a row, newest first, as far back as the history is kept. */
-  async* history(key: string, options?: HistoryOptions): AsyncGenerator<HistoryItem<string>, void> {
-    rejectSurplus(arguments, 2, 'history')
-    yield* this.#history.list(key, options)
-  }
-
-  /** One page of a row's history, and the revision at which the kept history ends. */
-  async historyPage(key: string, options?: HistoryOptions): Promise<HistoryPage<string>> {
-    rejectSurplus(arguments, 2, 'historyPage')
-    return this.#history.page(key, options)
-  }
-
-  async put(
-    key: string,
-    value: string | Uint8Array,
-    options: PutOptions & { contentType?: string } = {},
-  ): Promise<Schemas['Written']> {
-    rejectSurplus(arguments, 3, 'put')
-    options = optionsFrom(options, KV_PUT, 'put')
-    const body = bodyFrom(value, 'value')
-    const isText = typeof body === 'string'
-    const type = options.contentType ?? (isText ? TEXT_TYPE['Content-Type'] : 'application/octet-stream')
-    return this.writeRow('PUT', key, options, { body, headers: { 'Content-Type': type } })
   }
 }
