@@ -130,7 +130,8 @@ export abstract class Rows<Item, Options extends Range, Column extends string = 
   async #page(options: Range & { after?: string }, owner?: Owner): Promise<Page<unknown>> {
     const { sort, order, pageSize: limit = 500, after } = options
     const columns = options.columns ? JSON.stringify(options.columns) : undefined
-    const call = { ...readRows(this.#path, options, { ...queryOf(options), sort, columns, order, limit, after }), owner }
+    const query = { ...queryOf(options), sort, columns, order, limit, after }
+    const call = { ...readRows(this.#path, options, query), owner }
     const { items, next } = await this.dispatcher.json<{ items: Item[], next: string | null }>(call)
     const rows = items.map(item => this.revived(item))
     return { items: columns ? rows.map(asPartial) : rows, next: next ?? undefined }

@@ -120,7 +120,6 @@ internal static partial class Routes
     )
     {
         IsRowRequest = true,
-        Operation = "history",
         RightToRead = Permissions.Read,
         CheckScope = EarlyRejection.CheckRow,
     };
