@@ -105,6 +105,21 @@ public sealed class IndexCommandTests : IAsyncLifetime
     public async Task Start_narrows_a_prefix() =>
         Assert.Equal("a/2", await RunAsync("row list users --prefix a/ --start a/2 --keys"));
 
+    [Fact]
+    public async Task Rows_are_sorted_and_printed_with_only_some_columns()
+    {
+        Assert.Equal("a/2\nb/1\na/1", await RunAsync("row list users --sort name --keys"));
+        Assert.Equal(
+            "key,logins,name\na/2,17,Ada",
+            await RunAsync("row list users --sort logins --desc --limit 1 --columns logins,name --csv")
+        );
+        Assert.EndsWith(
+            "\t{\"name\":\"Zoe\"}",
+            await RunAsync("""row list users --limit 1 --columns ["name"]"""),
+            StringComparison.Ordinal
+        );
+    }
+
     private async Task<string> RunAsync(string line, int exitCode = ExitCodes.Ok)
     {
         var code = await _prompt.RunAsync([.. line.Split(' '), "--timeout", "4m"]);
