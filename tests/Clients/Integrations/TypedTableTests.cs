@@ -43,6 +43,25 @@ public sealed partial class TypedTableTests : NodeTests
         Assert.Equal(new User("Ada", 0), (await users.GetAsync("mixed", cancellation: Cancellation)).Row!.Value);
     }
 
+    [Fact]
+    public async Task Typed_rows_are_sorted_but_only_untyped_ones_may_lack_columns()
+    {
+        await Client.Tables.DefineAsync("users", new TableDefinition(), cancellation: Cancellation);
+        var users = Client.Table("users", ExampleJson.Default.User);
+        await users.PutAsync("a", new("Ada", 10), cancellation: Cancellation);
+        await users.PutAsync("b", new("Ben", 9), cancellation: Cancellation);
+        var sorted = new RangeQuery { Sort = "logins", PageSize = 1 };
+        var names = sorted with { Columns = ["name"] };
+
+        var whole = await users.ListAsync(sorted, cancellation: Cancellation).ToListAsync(Cancellation);
+        var part = await users.Rows.ListPageAsync(names, cancellation: Cancellation);
+
+        Assert.Equal("b a", string.Join(' ', whole.Select(row => row.Key)));
+        Assert.Equal("""{"name":"Ben"}""", Assert.Single(part.Rows).Text);
+        await Assert.ThrowsAsync<ArgumentException>(() => users.ListPageAsync(names, cancellation: Cancellation));
+        Assert.Throws<ArgumentException>(() => Operation.Range("users", sorted));
+    }
+
     [JsonSerializable(typeof(User))]
     private sealed partial class PlainJson : JsonSerializerContext;
 }
