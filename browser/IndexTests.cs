@@ -39,6 +39,24 @@ public sealed class IndexTests
     }
 
     [Fact]
+    public async Task Column_without_an_index_sorts_the_rows()
+    {
+        await using var stage = await OpenTownsAsync();
+        var keys = stage.Page.Locator("#rows tbody th");
+        await stage.ShowAsync(stage.Leader, "rows/towns");
+
+        await stage.PressAsync("Sort by all people");
+        await Expect(keys).ToHaveTextAsync(["a/1", "c", "b"]);
+        await stage.PressAsync("Sort by all people");
+        await Expect(keys).ToHaveTextAsync(["b", "c", "a/1"]);
+        await stage.Page.ReloadAsync();
+
+        await Expect(keys).ToHaveTextAsync(["b", "c", "a/1"]);
+        await Expect(stage.Page.Locator("#order")).ToHaveValueAsync(":all people");
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
     public async Task Filters_show_as_understood_with_the_total_of_their_rows()
     {
         await using var stage = await OpenTownsAsync();
