@@ -42,6 +42,8 @@ public sealed class LimitsPageTests
         ["rows scanned by a write"] = TransactionWork.Maximum,
         ["stored rows that a transaction parses"] = ParsedRows.MaxBytes,
         ["`limit` of a list"] = RangeParameters.MaxPageSize,
+        ["rows that a `sort` reads without a fitting index"] = SortPlan.MaxRows,
+        ["memory of a sorted page"] = SortedPage.MaxBytes,
         ["`where` filters of a list"] = RangeParameters.MaxFilters,
         ["values of an `in`"] = Operands.MaxValues,
         ["`Idempotency-Key`"] = CallerOptions.MaxIdempotencyKeyLength,
