@@ -11,6 +11,7 @@ public sealed class DescribedParameterTests
     [
         "conflicts applies only to requests for the rows",
         "conflicts applies only to reads",
+        "the values of kv have no columns",
     ];
 
     [Fact, Long]
