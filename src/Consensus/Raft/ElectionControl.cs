@@ -76,6 +76,9 @@ internal static class ElectionControl
     public static bool HasRecentLeaderContact(RaftCluster<PeerMember> node) =>
         LastLeaderContact(node).Elapsed < node.ElectionTimeout;
 
+    /// <summary>How long ago the library last saw a leader's request.</summary>
+    public static TimeSpan SinceLeaderContact(RaftCluster<PeerMember> node) => LastLeaderContact(node).Elapsed;
+
     private static ref Timestamp LastLeaderContact(RaftCluster<PeerMember> node) =>
         ref Private<PeerMember>.LastUpdated(node);
 

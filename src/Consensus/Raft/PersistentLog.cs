@@ -29,7 +29,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// </remarks>
 internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 {
-    // Serializes changes of the term and the vote, and a leader's appends, which must check the term.
+    // Serializes changes of the term and the vote, and the appends that must check the term.
     private Lock _termLock = null!;
     private IRaftLog _log = null!;
     private IVoteStore _votes = null!;
@@ -295,12 +295,30 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
                 received[count].Index == startIndex + count,
                 "each received entry must have the expected index"
             );
-            StoreIfConfiguration(
-                received[count].Index,
-                received[count].Term,
-                received[count].Kind,
-                received[count].Payload
-            );
+        }
+
+        await StoreAsync(received, last);
+    }
+
+    /// <summary>
+    /// Appends a leader's entries without the library, if they follow this log's last entry, and both that entry and
+    /// this node are of the leader's term. Null if not. A vote raises the term under the same lock before it compares
+    /// the logs, so it either counts these entries or keeps them out.
+    /// </summary>
+    public ValueTask? TryContinue(long term, LogEntry[] entries, LogPosition previous)
+    {
+        lock (_termLock)
+        {
+            var continues = previous == new LogPosition(_log.LastIndex, term) && _log.TermAt(previous.Index) == term;
+            return continues && _votes.Term == term ? StoreAsync(entries, previous.Index + entries.Length) : null;
+        }
+    }
+
+    private async ValueTask StoreAsync(LogEntry[] received, long last)
+    {
+        foreach (var entry in received)
+        {
+            StoreIfConfiguration(entry.Index, entry.Term, entry.Kind, entry.Payload);
         }
 
         // Sync even for an empty request. An earlier request may have been interrupted between append and sync, and

@@ -43,6 +43,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     // that can take long, and a hand-over whose election is dropped pauses writes until it times out.
     private readonly TimeSpan _campaignStartTimeout;
 
+    // How long after the library has seen an append the next ones may skip it. It sees each idle heartbeat.
+    private readonly TimeSpan _skipLimit;
+
     // Held while the library's list of members is replaced.
     private readonly AsyncLock _adopting = new();
 
@@ -63,6 +66,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         _timeout = Configuration.MinTimeout(options);
         _votingTimeout = (options.ElectionTimeout * ElectionRules.TimeoutsForVotes) + (_timeout * 2);
         _campaignStartTimeout = options.ElectionTimeout / 2;
+        _skipLimit = options.HeartbeatInterval / 2;
         _stop = stop;
         Logger = new RoundLogger(logger);
     }
@@ -113,6 +117,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
 
     public long Term => AuditTrail.Term;
 
+    /// <summary>How many of a leader's requests this node has stored without the library.</summary>
+    public long DirectAppends { get; private set; }
+
     /// <summary>
     /// The log index of the first write in the cluster's history, if it was committed before this start; otherwise 0.
     /// </summary>
@@ -160,6 +167,14 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         await AdoptNewestConfiguration();
         await base.StartAsync(token);
         StartFollowing();
+    }
+
+    public override async Task StopAsync(CancellationToken token = default)
+    {
+        await base.StopAsync(token);
+
+        // The library does not wait for an append that has skipped it, and the log is closed next.
+        using var ended = await _appends.AcquireAsync(token);
     }
 
     /// <summary>
@@ -240,6 +255,23 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
             {
                 _stop(ExitCode.Corrupt, ExclusionMessages.TwoHistories("this node", leader));
                 throw new OperationCanceledException("this node is stopping");
+            }
+
+            if (
+                MaySkipLibrary(leader, entries)
+                && (AuditTrail as PersistentLog)?.TryContinue(term, entries, new(previousIndex, previousTerm))
+                    is { } stored
+            )
+            {
+                await stored;
+                await AuditTrail.CommitAsync(committed, token);
+                DirectAppends++;
+                var last = previousIndex + entries.Length;
+                return new()
+                {
+                    Term = Term,
+                    Value = new() { Result = HeartbeatResult.Replicated, LastIndex = last },
+                };
             }
 
             // The leader has no id here if it is a voter by a configuration that this node has yet to receive.
@@ -361,6 +393,17 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
 
     /// <summary>Gives up the leadership, if this node has it.</summary>
     public ValueTask<bool> OnResignAsync(CancellationToken token) => ResignAsync(token);
+
+    /// <summary>
+    /// Whether an append has no news for the library, which restarts a timer on the thread pool for each one that it
+    /// sees. It still sees enough of them to know that its leader is alive.
+    /// </summary>
+    private bool MaySkipLibrary(string leader, LogEntry[] entries) =>
+        Leader is { IsRemote: true } known
+        && known.Member.Id == leader
+        && ElectionControl.SinceLeaderContact(this) < _skipLimit
+        && !LifecycleToken.IsCancellationRequested
+        && Array.TrueForAll(entries, static entry => entry.Kind == LogEntryKind.Command);
 
     /// <summary>
     /// Whether the entries would replace committed ones. Only a leader of another history sends such entries, as when a

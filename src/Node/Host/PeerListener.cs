@@ -41,10 +41,7 @@ internal sealed class PeerListener : IAsyncDisposable
             options.ApplicationServices = BareServer.TlsServices(logging);
         }
 
-        var sockets = new BoundedTransport(
-            BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.PeerReadAhead),
-            slots
-        );
+        var sockets = new BoundedTransport(new PeerTransport(logging, MemoryPlan.OfProcess.PeerReadAhead), slots);
         IConnectionListenerFactory transport = sockets;
         var allowsPlaintext = protection?.Plaintext is not null;
         // The port speaks only TLS, only plaintext, or both. For both, this endpoint serves plaintext, and the shared

@@ -18,6 +18,9 @@ internal enum Exercised
 
     /// <summary>A leader appended an entry while an earlier one was not committed.</summary>
     OverlappedEntry,
+
+    /// <summary>A follower stored an append without the library.</summary>
+    DirectAppend,
     ForwardedWrite,
     RejectedWrite,
     UnknownWrite,

@@ -142,6 +142,7 @@ internal sealed class SimulatedProcess : IAsyncDisposable
         Kill();
         await Node.StopAsync();
         await Task.WhenAll(_work);
+        _cluster.Coverage.Add(Exercised.DirectAppend, Node.Core.Raft.DirectAppends);
         _cluster.Coverage.Add(Exercised.InstalledSnapshot, _options.Measures.SnapshotsInstalled.Count);
         if (_options.Measures.SnapshotsInstalled.Count == 0 && Storage.Log.FirstIndex > _firstIndexAtStart)
         {
