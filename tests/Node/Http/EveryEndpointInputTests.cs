@@ -589,12 +589,13 @@ public sealed partial class EveryEndpointInputTests
         string field
     )
     {
-        var before = node.Store.Applied;
+        // The leader's checkpoints of leases move the index at any time.
+        var before = (node.Store.Applied.Revision, node.Store.Applied.StateHash);
         string[] type = body is null || verb is "GET" or "HEAD" ? [] : ["Content-Type: application/json"];
         var answer = await node.SendAsync(verb, target, body, [.. headers, .. type]);
         var what = $"{verb} {(target.Length < 120 ? target : target[..120])} [{string.Join(", ", headers)}] {body}";
         Assert.True(answer.Status == 400, $"{what}: {answer.Status} {answer.Text}");
-        Assert.Equal(before, node.Store.Applied);
+        Assert.Equal(before, (node.Store.Applied.Revision, node.Store.Applied.StateHash));
         if (verb != "HEAD")
         {
             Assert.True(answer.Code == "malformed" && answer.Outcome == "not-applied", $"{what}: {answer.Text}");

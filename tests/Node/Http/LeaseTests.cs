@@ -52,7 +52,9 @@ public sealed class LeaseTests
     {
         await using var node = await TestNode.LeaderAsync();
         await GrantAsync(node);
-        var before = node.Store.Applied;
+
+        // The leader's checkpoints of leases move the index at any time.
+        var before = (node.Store.Applied.Revision, node.Store.Applied.StateHash);
 
         var answer = await node.SendAsync(verb, target, body, headers);
 
@@ -60,7 +62,7 @@ public sealed class LeaseTests
             (400, "malformed", "not-applied", field),
             (answer.Status, answer.Code, answer.Outcome, answer.Field)
         );
-        Assert.Equal(before, node.Store.Applied);
+        Assert.Equal(before, (node.Store.Applied.Revision, node.Store.Applied.StateHash));
     }
 
     [Fact]

@@ -57,7 +57,9 @@ public sealed class LockTests
     {
         await using var node = await TestNode.LeaderAsync();
         await AcquireAsync(node, "x");
-        var before = node.Store.Applied;
+
+        // The leader's checkpoints of leases move the index at any time.
+        var before = (node.Store.Applied.Revision, node.Store.Applied.StateHash);
 
         var answer = await node.SendAsync(verb, target, null, headers);
 
@@ -65,7 +67,7 @@ public sealed class LockTests
             (400, "malformed", "not-applied", field),
             (answer.Status, answer.Code, answer.Outcome, answer.Field)
         );
-        Assert.Equal(before, node.Store.Applied);
+        Assert.Equal(before, (node.Store.Applied.Revision, node.Store.Applied.StateHash));
     }
 
     [Fact]
