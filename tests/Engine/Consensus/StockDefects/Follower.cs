@@ -35,7 +35,7 @@ internal abstract class Follower : IAsyncDisposable
             Members = [.. _members],
             ClusterId = 1,
             ElectionTimeout = isLoyal ? TimeSpan.FromHours(1) : TimeSpan.FromMilliseconds(1),
-            HeartbeatInterval = TimeSpan.FromMilliseconds(1),
+            HeartbeatInterval = isLoyal ? TimeSpan.FromMinutes(30) : TimeSpan.FromMilliseconds(1),
         };
         var peers = Members.Table(options, _ => null);
         _raft = new RaftNode(
@@ -54,6 +54,8 @@ internal abstract class Follower : IAsyncDisposable
     public int? Ended => _fatal.Count > 0 ? _fatal[0].Code : null;
 
     /// <summary>The last index of its log.</summary>
+    public RaftNode Raft => _raft;
+
     public abstract long LastIndex { get; }
 
     /// <summary>A leader's entries.</summary>

@@ -74,6 +74,13 @@ internal sealed class OurFollower : Follower
         return request();
     }
 
+    public void BeforeNextSync(Action action) =>
+        _disk.BeforeSync = _ =>
+        {
+            _disk.BeforeSync = _ => { };
+            action();
+        };
+
     public override async Task<Follower> RestartAsync()
     {
         var disk = _disk.AfterCrash(_survival, seed: 1);
