@@ -81,7 +81,7 @@ internal static class HiddenFields
     }
 
     // Every byte is tried as an instruction. Within an operand, the next four are hardly ever a member's token.
-    private static IEnumerable<MemberInfo?> UsedBy(MethodInfo method)
+    private static IEnumerable<System.Reflection.MemberInfo?> UsedBy(MethodInfo method)
     {
         const byte LoadField = 0x7B,
             LoadFieldAddress = 0x7C,
@@ -104,7 +104,7 @@ internal static class HiddenFields
         }
     }
 
-    private static MemberInfo? Resolve(MethodInfo user, int token)
+    private static System.Reflection.MemberInfo? Resolve(MethodInfo user, int token)
     {
         try
         {
