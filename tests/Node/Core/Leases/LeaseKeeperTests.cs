@@ -447,7 +447,7 @@ public sealed partial class LeaseKeeperTests
 
         public IReadOnlyList<long> Leases()
         {
-            using var view = Store.Read();
+            using var view = Consensus.BetweenEntries(Store.Read);
             return [.. LeaseRecord.All(view).Select(lease => lease.Id).Order()];
         }
 

@@ -181,7 +181,7 @@ public sealed class DefinitionSyncTests
         sender.Set("1", "{}");
         Assert.Same(first[0], sender.Answer(receiver, from: 1).Head.Tables[0]);
 
-        sender.Define("""[{"name":"a","type":"string"}]""");
+        sender.Define("""[{"name":"a","type":"string","nullable":true}]""");
         Assert.Equal(sender.Revision, sender.Answer(receiver, from: 1).Head.Tables[0].Revision);
     }
 

@@ -20,6 +20,8 @@ internal sealed class SqliteRows : IDisposable
     public static string Literal(string text) => $"'{text.Replace("'", "''", StringComparison.Ordinal)}'";
 
     /// <summary>The condition for one filter.</summary>
+    /// <param name="field">The column, or a dotted name.</param>
+    /// <param name="op">The operator, as the API spells it.</param>
     /// <param name="operands">The values as JSON: one, except for <c>in</c>.</param>
     /// <param name="hasType">Whether the column has one type, so that 5 does not also stand for "5".</param>
     public static string Where(string field, string op, string[] operands, bool hasType)

@@ -404,6 +404,15 @@ internal sealed partial class TestConsensus(
     /// <summary>The time by which rows are overdue. It stands still, so only the leader's timers end leases.</summary>
     public long UnixNow { get; set; }
 
+    /// <summary>Reads while no entry is being applied, so the store's listeners know all that it sees.</summary>
+    public T BetweenEntries<T>(Func<T> read)
+    {
+        lock (_applying)
+        {
+            return read();
+        }
+    }
+
     /// <summary>Applies transactions as one entry.</summary>
     public void Apply(params ReadOnlySpan<ReadOnlyMemory<byte>> transactions)
     {
