@@ -97,7 +97,6 @@ internal static class Overview
           --timeout <time>        How long to try, e.g. 500ms or 1m (default: 10s)
           -?, -h, --help          Show help; after a command, its options and examples
           --version               Show the version
-
         Examples:
           raftctl put greeting hello
         Exit codes: 0 done, 1 not found, 2 usage, 3 precondition failed, 4 unavailable,

@@ -34,9 +34,8 @@ internal static class ParseErrors
         ["--cacert"] = "--ca",
         ["--token"] = "--token-file",
         ["--keys-only"] = "--keys",
-        ["--sort"] = "--index",
-        ["--sort-by"] = "--index",
-        ["--order-by"] = "--index",
+        ["--sort-by"] = "--sort",
+        ["--order-by"] = "--sort",
     };
 
     /// <summary>Returns all errors, without duplicates.</summary>

@@ -71,7 +71,7 @@ public sealed class MistakeTests : NodeTests
 
     [Theory]
     [InlineData("watch products", "--table products")]
-    [InlineData("row list t --sort name", "'--index'")]
+    [InlineData("row list t --order-by name", "'--sort'")]
     [InlineData("token create app --role read", "requires no token")]
     [InlineData("row patch t k {}", "patched")]
     public async Task Raftctl_says_the_fitting_word(string command, string expected)

@@ -248,13 +248,13 @@ internal static class Generated
         )
     );
 
-    private static readonly Gen<Comparison> Ordering = Gen.Enum<Comparison>().Where(one => !one.IsColumnOnly());
+    private static readonly Gen<Comparison> _ordering = Gen.Enum<Comparison>().Where(one => !one.IsColumnOnly());
 
     public static readonly Gen<Condition> Condition = Gen.OneOf(
         Gen.Select(
             Table,
             Key,
-            Ordering,
+            _ordering,
             Gen.Long[0, 3],
             (table, key, comparison, lease) =>
                 RaftCluster.StateMachine.Condition.OnNumber(table, key, ConditionSubject.Lease, comparison, lease)
@@ -263,7 +263,7 @@ internal static class Generated
             Table,
             Key,
             Bound,
-            Ordering,
+            _ordering,
             AnyValue,
             Gen.Bool,
             (table, key, end, comparison, value, ofValue) =>
@@ -291,7 +291,7 @@ internal static class Generated
                 ConditionSubject.Created,
                 ConditionSubject.Exists
             ),
-            Ordering,
+            _ordering,
             Gen.Long[0, 5],
             (table, key, subject, comparison, number) =>
                 RaftCluster.StateMachine.Condition.OnNumber(table, key, subject, comparison, number)
@@ -299,14 +299,14 @@ internal static class Generated
         Gen.Select(
             Table,
             Key,
-            Ordering,
+            _ordering,
             AnyValue,
             (table, key, comparison, value) => RaftCluster.StateMachine.Condition.OnValue(table, key, comparison, value)
         ),
         Gen.Select(
             Table,
             Key,
-            Ordering,
+            _ordering,
             Number,
             (table, key, comparison, amount) =>
                 RaftCluster.StateMachine.Condition.OnAmount(table, key, comparison, amount)
