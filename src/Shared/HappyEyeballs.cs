@@ -38,26 +38,10 @@ internal static class HappyEyeballs
     }
 
     /// <exception cref="SocketException">No address accepted. The error is "refused" only if all refused.</exception>
-    public static Task<NetworkStream> ConnectAsync(
-        IPAddress[] addresses,
-        int port,
-        TimeProvider time,
-        CancellationToken token
-    ) =>
-        ConnectAsync(
-            addresses,
-            port,
-            time,
-            static (socket, to, token) => socket.ConnectAsync(to.Address, to.Port, token),
-            token
-        );
-
-    /// <summary>The same, with the caller's way to connect a socket.</summary>
     public static async Task<NetworkStream> ConnectAsync(
         IPAddress[] addresses,
         int port,
         TimeProvider time,
-        Func<Socket, IPEndPoint, CancellationToken, ValueTask> connect,
         CancellationToken token
     )
     {
@@ -72,7 +56,7 @@ internal static class HappyEyeballs
                 token.ThrowIfCancellationRequested();
                 if (waiting.TryDequeue(out var next))
                 {
-                    attempts.Add(AttemptAsync(next, connect, race.Token));
+                    attempts.Add(AttemptAsync(next, race.Token));
                 }
 
                 var pause = Task.Delay(
@@ -152,17 +136,15 @@ internal static class HappyEyeballs
         _slow[address] = Environment.TickCount64 + RememberForMs;
     }
 
-    private static async Task<NetworkStream> AttemptAsync(
-        IPEndPoint to,
-        Func<Socket, IPEndPoint, CancellationToken, ValueTask> connect,
-        CancellationToken token
-    )
+    private static async Task<NetworkStream> AttemptAsync(IPEndPoint to, CancellationToken token)
     {
         to = to.Address.IsIPv4MappedToIPv6 ? new(to.Address.MapToIPv4(), to.Port) : to;
         var socket = new Socket(to.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
         {
-            await connect(socket, to, token).ConfigureAwait(false);
+#pragma warning disable RS0030 // The endpoint is an IP address.
+            await socket.ConnectAsync(to, token).ConfigureAwait(false);
+#pragma warning restore RS0030
             return new NetworkStream(socket, ownsSocket: true);
         }
         catch

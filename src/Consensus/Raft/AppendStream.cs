@@ -222,7 +222,8 @@ internal sealed class AppendStream
         AppendReply reply;
         try
         {
-            // Never continue on the thread that is in SendAll, where a failure at once would be retried in a loop.
+            // Never continue on the thread that is in SendAll. The reply may resume a reader's code here, and nothing
+            // could be sent while that runs.
             reply = await Peer.AppendAsync(request, append.IsBypass, Source.Ended)
                 .ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         }

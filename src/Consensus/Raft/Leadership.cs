@@ -174,8 +174,8 @@ internal sealed class Leadership(
     /// </param>
     public async Task<bool> ConfirmAsync(long committed)
     {
-        // The reader's code must not run on the thread of the deciding reply, which serves that voter's connection.
-        var confirmed = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        // Its continuation runs on the thread of the deciding reply, which saves a thread switch.
+        var confirmed = new TaskCompletionSource<bool>();
         long read;
         lock (_gate)
         {

@@ -274,11 +274,10 @@ internal sealed partial class PeerConnection(
         EndPoint? remote = null;
         try
         {
-            // The replies to entries end in this layer. Other replies resume their callers, who need the pool anyway.
             connecting =
                 purpose == PeerChannel.Identity
                     ? await PeerSocket.ConnectToOwnAddressAsync(host, token)
-                    : await PeerSocket.ConnectAsync(host, hasOwnThread: purpose == PeerChannel.Entries, token);
+                    : await PeerSocket.ConnectAsync(host, token);
             remote = connecting.Remote;
 
             // The hello gets the time of two round trips. TLS, where it is used, adds its own limit.

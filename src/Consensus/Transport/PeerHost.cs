@@ -118,9 +118,8 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     {
         var addresses = address.Ip is { } ip ? [ip] : await GetIpAddressesAsync(token);
         var first = Math.Max(0, Array.IndexOf(addresses, _firstToTry));
-        addresses = [.. addresses[first..], .. addresses[..first]];
         var socket = (
-            await HappyEyeballs.ConnectAsync(addresses, address.Port, time, SocketStream.ConnectAsync, token)
+            await HappyEyeballs.ConnectAsync([.. addresses[first..], .. addresses[..first]], address.Port, time, token)
         ).Socket;
         try
         {

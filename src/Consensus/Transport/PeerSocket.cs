@@ -7,14 +7,9 @@ namespace RaftCluster.Node.Consensus.Transport;
 internal sealed class PeerSocket : IPeerSocket
 {
     private readonly Socket _socket;
-    private readonly Stream _plain;
     private Stream? _protected;
 
-    private PeerSocket(Socket socket, bool hasOwnThread = false)
-    {
-        _socket = socket;
-        _plain = (hasOwnThread ? SocketStream.TryStart(socket) : null) ?? (Stream)new NetworkStream(socket);
-    }
+    private PeerSocket(Socket socket) => _socket = socket;
 
     /// <summary>
     /// Whether the other end has closed the connection. It never sends unrequested data, so a readable socket means
@@ -25,16 +20,9 @@ internal sealed class PeerSocket : IPeerSocket
     public EndPoint Remote => _socket.RemoteEndPoint!;
 
     /// <summary>Connects.</summary>
-    /// <param name="hasOwnThread">Whether the responses arrive on a <see cref="SocketStream"/>'s thread.</param>
     /// <exception cref="SocketException">No process listens there, or the host is unreachable.</exception>
-    public static async ValueTask<IPeerSocket> ConnectAsync(
-        PeerHost host,
-        bool hasOwnThread,
-        CancellationToken token
-    ) =>
-        host.Simulated is { } connect
-            ? await connect(token)
-            : new PeerSocket(await host.ConnectAsync(token), hasOwnThread);
+    public static async ValueTask<IPeerSocket> ConnectAsync(PeerHost host, CancellationToken token) =>
+        host.Simulated is { } connect ? await connect(token) : new PeerSocket(await host.ConnectAsync(token));
 
     /// <inheritdoc cref="PeerHost.ConnectToOwnAddressAsync"/>
     public static async ValueTask<IPeerSocket> ConnectToOwnAddressAsync(PeerHost host, CancellationToken token) =>
@@ -43,19 +31,26 @@ internal sealed class PeerSocket : IPeerSocket
             : new PeerSocket(await host.ConnectToOwnAddressAsync(token));
 
     public async ValueTask ProtectAsync(Member to, IPeerProtection protection, CancellationToken token) =>
-        _protected = await protection.ProtectAsync(_plain, to, token);
+        _protected = await protection.ProtectAsync(new NetworkStream(_socket), to, token);
 
     public ValueTask SendAsync(ReadOnlyMemory<byte> frame, CancellationToken token) =>
-        (_protected ?? _plain).WriteAsync(frame, token);
+        _protected is null ? SendClearAsync(frame, token) : _protected.WriteAsync(frame, token);
 
     public ValueTask<int> ReceiveAsync(Memory<byte> into, CancellationToken token) =>
-        (_protected ?? _plain).ReadAsync(into, token);
+        _protected is null ? _socket.ReceiveAsync(into, token) : _protected.ReadAsync(into, token);
 
     public void Dispose()
     {
         // Close the socket first. Otherwise a closing message that waits for buffer space would block the caller.
         _socket.Dispose();
         _protected?.Dispose();
-        _plain.Dispose();
+    }
+
+    private async ValueTask SendClearAsync(ReadOnlyMemory<byte> frame, CancellationToken token)
+    {
+        while (!frame.IsEmpty)
+        {
+            frame = frame[await _socket.SendAsync(frame, token)..];
+        }
     }
 }

@@ -178,10 +178,7 @@ public sealed class SlowLinkTests
         silent.Start();
         var time = new FakeTimeProvider();
         var host = new PeerHost((IPEndPoint)silent.LocalEndpoint, Dns.GetHostAddressesAsync, time);
-        using var pipeline = new CallPipeline(
-            await PeerSocket.ConnectAsync(host, hasOwnThread: true, Cancellation),
-            time
-        );
+        using var pipeline = new CallPipeline(await PeerSocket.ConnectAsync(host, Cancellation), time);
         var silence = TimeSpan.FromSeconds(1);
         Task<int> CallAsync() =>
             pipeline

@@ -3,7 +3,6 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
-using RaftCluster.Node.Consensus.Transport;
 
 namespace RaftCluster.Node.Platform.Connections;
 

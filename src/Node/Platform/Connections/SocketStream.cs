@@ -1,25 +1,25 @@
-using System.Net;
 using System.Net.Sockets;
+using RaftCluster.Node.Consensus;
 
-namespace RaftCluster.Node.Consensus.Transport;
+namespace RaftCluster.Node.Platform.Connections;
 
 /// <summary>
-/// A connection between nodes whose reads complete on a thread of its own. A message then wakes one thread. The
+/// A connection from another node, whose reads complete on a thread of its own. A message then wakes one thread. The
 /// runtime's sockets wake three: the one that polls all sockets, a worker of the pool, and the worker's successor.
 /// </summary>
 /// <remarks>
-/// The code after a read runs on that thread, and delays only this connection if it blocks. It must not run other
-/// callers' code. The socket must never wait in an asynchronous call, or the runtime polls it too from then on.
+/// The code after a read runs on that thread, and delays only this connection if it blocks. The socket must never
+/// wait in an asynchronous call, or the runtime polls it too from then on.
 /// </remarks>
 internal sealed class SocketStream : Stream
 {
-    /// <summary>Further connections use the thread pool, so that strangers can't exhaust the process's threads.</summary>
+    /// <summary>Further connections use the thread pool, so that strangers can't exhaust the threads.</summary>
     private const int MaxThreads = 256;
 
     private static int _threads;
 
     private readonly Socket _socket;
-    private readonly Action? _onEnd;
+    private readonly Action _onEnd;
 
     // Guards _readable and _isClosed. The thread waits on it while bytes have arrived that nobody wants yet.
     private readonly object _gate = new();
@@ -29,7 +29,7 @@ internal sealed class SocketStream : Stream
     // Whether the last read has filled its buffer. Only one read runs at a time.
     private bool _mayHaveMore;
 
-    private SocketStream(Socket socket, Action? onEnd) => (_socket, _onEnd) = (socket, onEnd);
+    private SocketStream(Socket socket, Action onEnd) => (_socket, _onEnd) = (socket, onEnd);
 
     public override bool CanRead => true;
 
@@ -47,7 +47,7 @@ internal sealed class SocketStream : Stream
 
     /// <summary>Takes over a connected socket; null if it can get no thread.</summary>
     /// <param name="onEnd">Called when the other end has closed the connection, even while no read waits.</param>
-    public static SocketStream? TryStart(Socket socket, Action? onEnd = null)
+    public static SocketStream? TryStart(Socket socket, Action onEnd)
     {
         // Elsewhere, shutting a socket down may not wake the thread that polls it.
         if (!OperatingSystem.IsLinux())
@@ -65,24 +65,6 @@ internal sealed class SocketStream : Stream
         var stream = new SocketStream(socket, onEnd);
         new Thread(stream.Watch) { Name = "raft-peer", IsBackground = true }.UnsafeStart();
         return stream;
-    }
-
-    /// <summary>Connects a socket without making the runtime poll it.</summary>
-    public static async ValueTask ConnectAsync(Socket socket, IPEndPoint to, CancellationToken token)
-    {
-        try
-        {
-            // Closing the socket is the only way to end a blocking call.
-            await using var closing = token.UnsafeRegister(_ => socket.Dispose(), state: null);
-            await OwnThread.RunAsync(() => socket.Connect(to.Address, to.Port), token);
-        }
-        catch (Exception closed) when (closed is SocketException or ObjectDisposedException)
-        {
-            token.ThrowIfCancellationRequested();
-            throw;
-        }
-
-        token.ThrowIfCancellationRequested();
     }
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
@@ -247,6 +229,6 @@ internal sealed class SocketStream : Stream
             // The connection is broken, which is an end too.
         }
 
-        _onEnd?.Invoke();
+        _onEnd();
     }
 }

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
-using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Platform.Connections;
 
-namespace RaftCluster.Tests.Consensus;
+namespace RaftCluster.Tests.Node.Platform.Connections;
 
 /// <summary>A connection with its own thread, against an ordinary socket at the other end.</summary>
 public sealed class SocketStreamTests : IDisposable
@@ -116,13 +116,14 @@ public sealed class SocketStreamTests : IDisposable
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "only on Linux do connections get threads");
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        await SocketStream.ConnectAsync(socket, (IPEndPoint)_listener.LocalEndpoint, Cancellation);
-        var other = new NetworkStream(await _listener.AcceptSocketAsync(Cancellation), ownsSocket: true);
+        await socket.ConnectAsync(_listener.LocalEndpoint, Cancellation);
+        var other = new NetworkStream(socket, ownsSocket: true);
+        var accepted = await _listener.AcceptSocketAsync(Cancellation);
 
         // The nodes of other tests share this process's threads.
         var own = await Eventually.HasAsync<SocketStream>(
             "a thread is free",
-            () => Task.FromResult(SocketStream.TryStart(socket, () => _ended.TrySetResult()))
+            () => Task.FromResult(SocketStream.TryStart(accepted, () => _ended.TrySetResult()))
         );
         return (own, other);
     }
