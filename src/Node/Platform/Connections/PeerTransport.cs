@@ -36,6 +36,12 @@ internal sealed class PeerTransport(ILoggerFactory logging, long readAhead) : IC
 
     private sealed class Listener(Socket listening, SocketConnectionContextFactory pooled) : IConnectionListener
     {
+        // Enough for the other voters. More would let strangers use up a process's limit on threads. It is never
+        // disposed, because the threads outlive the listener.
+#pragma warning disable CA2213
+        private readonly SemaphoreSlim _threads = new(initialCount: 64);
+#pragma warning restore CA2213
+
         public EndPoint EndPoint { get; } = listening.LocalEndPoint!;
 
         public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
@@ -47,7 +53,7 @@ internal sealed class PeerTransport(ILoggerFactory logging, long readAhead) : IC
                 {
                     accepted = await listening.AcceptAsync(cancellationToken);
                     accepted.NoDelay = true;
-                    return Connection.TryStart(accepted) ?? pooled.Create(accepted);
+                    return Connection.TryStart(accepted, _threads) ?? pooled.Create(accepted);
                 }
                 catch (Exception unbound)
                     when (unbound
@@ -85,14 +91,14 @@ internal sealed class PeerTransport(ILoggerFactory logging, long readAhead) : IC
         private static readonly StreamPipeReaderOptions _reading = new(bufferSize: 16 << 10, leaveOpen: true);
         private static readonly StreamPipeWriterOptions _writing = new(leaveOpen: true);
 
-        public static Connection? TryStart(Socket socket)
+        public static Connection? TryStart(Socket socket, SemaphoreSlim threads)
         {
             var (local, remote) = (socket.LocalEndPoint, socket.RemoteEndPoint);
 
             // It has no timer, and is never disposed, because the stream's thread may outlive the connection.
             var closed = new CancellationTokenSource();
             void SignalClosed() => _ = closed.CancelAsync();
-            return SocketStream.TryStart(socket, SignalClosed) is { } stream
+            return SocketStream.TryStart(socket, threads, SignalClosed) is { } stream
                 ? new(socket, stream, SignalClosed)
                 {
                     LocalEndPoint = local,

@@ -13,12 +13,8 @@ namespace RaftCluster.Node.Platform.Connections;
 /// </remarks>
 internal sealed class SocketStream : Stream
 {
-    /// <summary>Further connections use the thread pool, so that strangers can't exhaust the threads.</summary>
-    private const int MaxThreads = 256;
-
-    private static int _threads;
-
     private readonly Socket _socket;
+    private readonly SemaphoreSlim _threads;
     private readonly Action _onEnd;
 
     // Guards _readable and _isClosed. The thread waits on it while bytes have arrived that nobody wants yet.
@@ -29,7 +25,8 @@ internal sealed class SocketStream : Stream
     // Whether the last read has filled its buffer. Only one read runs at a time.
     private bool _mayHaveMore;
 
-    private SocketStream(Socket socket, Action onEnd) => (_socket, _onEnd) = (socket, onEnd);
+    private SocketStream(Socket socket, SemaphoreSlim threads, Action onEnd) =>
+        (_socket, _threads, _onEnd) = (socket, threads, onEnd);
 
     public override bool CanRead => true;
 
@@ -46,25 +43,29 @@ internal sealed class SocketStream : Stream
     }
 
     /// <summary>Takes over a connected socket; null if it can get no thread.</summary>
-    /// <param name="onEnd">Called when the other end has closed the connection, even while no read waits.</param>
-    public static SocketStream? TryStart(Socket socket, Action onEnd)
+    /// <param name="threads">Counts the threads that may still be started.</param>
+    /// <param name="onEnd">Called when the other end has closed the connection, and its bytes have been read.</param>
+    public static SocketStream? TryStart(Socket socket, SemaphoreSlim threads, Action onEnd)
     {
         // Elsewhere, shutting a socket down may not wake the thread that polls it.
-        if (!OperatingSystem.IsLinux())
+        if (!OperatingSystem.IsLinux() || !threads.Wait(millisecondsTimeout: 0))
         {
             return null;
         }
 
-        if (Interlocked.Increment(ref _threads) > MaxThreads)
+        try
         {
-            Interlocked.Decrement(ref _threads);
+            socket.Blocking = false;
+            var stream = new SocketStream(socket, threads, onEnd);
+            new Thread(stream.Watch) { Name = "raft-peer", IsBackground = true }.UnsafeStart();
+            return stream;
+        }
+        catch (Exception refused) when (refused is OutOfMemoryException or ThreadStartException)
+        {
+            // The system limits the process's threads. The socket's asynchronous calls work in either mode.
+            threads.Release();
             return null;
         }
-
-        socket.Blocking = false;
-        var stream = new SocketStream(socket, onEnd);
-        new Thread(stream.Watch) { Name = "raft-peer", IsBackground = true }.UnsafeStart();
-        return stream;
     }
 
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
@@ -210,7 +211,7 @@ internal sealed class SocketStream : Stream
         }
 
         _socket.Dispose();
-        Interlocked.Decrement(ref _threads);
+        _threads.Release();
     }
 
     /// <summary>Waits until a read would not block. The read finds any failure itself.</summary>

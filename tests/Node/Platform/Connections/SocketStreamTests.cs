@@ -10,6 +10,11 @@ public sealed class SocketStreamTests : IDisposable
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+    // Never disposed, because the threads outlive the test.
+#pragma warning disable CA2213
+    private readonly SemaphoreSlim _threads = new(initialCount: 2);
+#pragma warning restore CA2213
+
     public SocketStreamTests() => _listener.Start();
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -112,19 +117,36 @@ public sealed class SocketStreamTests : IDisposable
         await reader;
     }
 
+    [Fact]
+    public async Task Threads_are_limited_and_returned_when_a_connection_ends()
+    {
+        var (first, other) = await ConnectAsync();
+        var (second, its) = await ConnectAsync();
+        await using Stream kept = second,
+            closing = other,
+            closingToo = its;
+        var (refused, waiting) = await TryConnectAsync();
+        await waiting.DisposeAsync();
+        Assert.Null(refused);
+
+        await first.DisposeAsync();
+
+        await Eventually.HoldsAsync("its thread has ended", () => _threads.CurrentCount == 1);
+    }
+
     private async Task<(SocketStream Own, NetworkStream Other)> ConnectAsync()
+    {
+        var (own, other) = await TryConnectAsync();
+        return (own!, other);
+    }
+
+    private async Task<(SocketStream? Own, NetworkStream Other)> TryConnectAsync()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "only on Linux do connections get threads");
         var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         await socket.ConnectAsync(_listener.LocalEndpoint, Cancellation);
         var other = new NetworkStream(socket, ownsSocket: true);
         var accepted = await _listener.AcceptSocketAsync(Cancellation);
-
-        // The nodes of other tests share this process's threads.
-        var own = await Eventually.HasAsync<SocketStream>(
-            "a thread is free",
-            () => Task.FromResult(SocketStream.TryStart(accepted, () => _ended.TrySetResult()))
-        );
-        return (own, other);
+        return (SocketStream.TryStart(accepted, _threads, () => _ended.TrySetResult()), other);
     }
 }
