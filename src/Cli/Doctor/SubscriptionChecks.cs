@@ -51,7 +51,9 @@ internal static class SubscriptionChecks
             yield return Found(
                 Severity.Critical,
                 $"{name} delivers nothing, because history that it needs is gone: {status.Reason}",
-                $"Run 'raftctl subscription replay {name}' with --from 0 for all rows, or with --from now."
+                status.Definition.On is [ChangeKind.Expire]
+                    ? $"Run 'raftctl subscription replay {name}' with --from and the oldest revision that it accepts."
+                    : $"Run 'raftctl subscription replay {name}' with --from 0 for all rows, or with --from now."
             );
         }
         else if (status.State == SubscriptionState.Paused)

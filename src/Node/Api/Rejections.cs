@@ -250,8 +250,8 @@ internal static class Rejections
             Proposal.TooNew tooNew => new Problem(
                 ProblemCode.NotSupported,
                 $"this needs state version {tooNew.Needed}, "
-                    + $"and the cluster's is {tooNew.Current} until all voters are up and all members support it "
-                    + "('raftctl status' shows them); nothing was done"
+                    + $"and the cluster's is {tooNew.Current}: run 'raftctl upgrade finish' once all members run "
+                    + "this release ('raftctl status' shows them); nothing was done"
             )
             {
                 Retryable = true,

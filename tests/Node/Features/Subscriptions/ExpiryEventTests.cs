@@ -35,6 +35,19 @@ public sealed class ExpiryEventTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Waiting_jobs_are_not_delivered_by_a_start_or_replay_from_0()
+    {
+        await _node.PutAsync("later/week?ttl=168h", "close the account");
+
+        var start = await _node.ExpectAsync(400, "PUT", TestWorker.Path, """{"on":["expire"],"from":0}""");
+        await _node.SubscribeAsync("""{"on":["expire"]}""");
+        var replay = await _node.ExpectAsync(400, "POST", $"{TestWorker.Path}/replay", """{"from":0}""");
+
+        Assert.Equal(("from", "from"), (start.Field, replay.Field));
+        await _node.TakesNothingAsync();
+    }
+
+    [Fact]
     public async Task Subscription_to_deletes_gets_both_and_marks_only_expiries()
     {
         await _node.SubscribeAsync("""{"on":["delete"],"order":"total"}""");

@@ -77,19 +77,32 @@ internal static class SubscriptionChecks
     public static Problem Lost(SubscriptionStatus status) =>
         new(
             ProblemCode.Compacted,
-            $"subscription '{status.Name}' is lost: {status.Reason}; replay it from 0 for all rows, "
-                + $"from a revision, or "
-                + "from \"now\""
+            $"subscription '{status.Name}' is lost: {status.Reason}; replay it "
+                + (SelectsOnlyExpiries(status) ? "" : "from 0 for all rows, ")
+                + "from a revision, or from \"now\""
         )
         {
             OldestRevision = status.Missed?.To,
         };
 
+    private static bool SelectsOnlyExpiries(SubscriptionStatus status) =>
+        status.Definition.TryGetProperty("on", out var on)
+        && on.EnumerateArray().All(static kind => kind.ValueEquals("expire"));
+
     /// <summary>
     /// Checks that events can be delivered from a revision on. Null, and 0 for all current rows, need no history.
     /// </summary>
-    public static Problem? CheckFrom(IRowReader rows, long? from)
+    public static Problem? CheckFrom(IRowReader rows, SubscriptionDefinition definition, long? from)
     {
+        if (from == 0 && definition.On is [ChangeOperation.Expire])
+        {
+            return Problem.Malformed(
+                "from",
+                "a subscription to expiries can't start from 0, which would deliver the rows that have not expired "
+                    + $"yet: start it from a revision after {rows.OldestRevision}, or from \"now\"; nothing was done"
+            );
+        }
+
         var oldest = rows.OldestRevision;
         var newest = rows.Position.Revision;
         if (from > newest + 1)

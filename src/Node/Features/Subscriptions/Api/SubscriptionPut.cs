@@ -226,7 +226,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             );
         }
 
-        return SubscriptionChecks.CheckFrom(rows, input.From);
+        return SubscriptionChecks.CheckFrom(rows, input.Definition, input.From);
     }
 
     private static int CountOwned(IRowReader rows, string? token) =>

@@ -189,7 +189,7 @@ internal sealed class SubscriptionReplay(string name, long? from) : Subscription
         // The row is rewritten unchanged, because its new revision invalidates the progress that is being saved.
         operations.Add(Define(existing.Row.Value));
         operations.AddRange(StartAt(request, from, existing.ReadProgress(rows)));
-        return SubscriptionChecks.CheckFrom(rows, from);
+        return SubscriptionChecks.CheckFrom(rows, existing.Definition, from);
     }
 }
 
