@@ -1,12 +1,13 @@
 // A question before something happens that others notice.
 
-import { command, field, h } from './dom.js';
+import { command, field, h, keyed } from './dom.js';
 import { visible } from './shell.js';
+import { follow } from './watch.js';
 
 /**
  * Asks. The answer "no" has the focus first, and Escape means it.
  * @param title what is to be done
- * @param sentences what will happen
+ * @param sentences what will happen; where that can change, a function, which is called again while the dialog is open
  * @param yes what the button says that does it
  * @param run the command that does the same, or null
  * @param typed what must be typed first, for what can't be undone
@@ -35,6 +36,12 @@ export function confirm(title, sentences, yes, { run = null, danger = false, typ
         }
       },
     });
+    const said = h('div', { class: 'sentences', 'aria-live': 'polite' });
+    const unfollow = follow(() =>
+      keyed(said, (typeof sentences === 'function' ? sentences() : sentences).filter(Boolean), String, sentence =>
+        h('p', {}, visible(sentence)),
+      ),
+    );
     const dialog = h(
       'dialog',
       {
@@ -45,7 +52,7 @@ export function confirm(title, sentences, yes, { run = null, danger = false, typ
         },
       },
       h('h2', { id: 'dialog-title' }, visible(title)),
-      sentences.filter(Boolean).map(sentence => h('p', {}, visible(sentence))),
+      said,
       typed !== null && field(`Type ${visible(typed)} to confirm`, proof),
       run && h('p', { class: 'same' }, 'Equivalent command: ', command(run)),
       h('div', { class: 'buttons' }, no, go),
@@ -53,9 +60,10 @@ export function confirm(title, sentences, yes, { run = null, danger = false, typ
     const leave = () => close(false);
     function close(decided) {
       removeEventListener('hashchange', leave);
+      unfollow();
       dialog.close();
       dialog.remove();
-      back?.focus?.();
+      back?.focus?.({ preventScroll: true });
       answer(decided);
     }
     // The question is about the view that is being left.

@@ -3,6 +3,7 @@
 import { NoAnswer, Refusal } from './api.js';
 import { h, keyed, notice, set } from './dom.js';
 import { duration, number } from './format.js';
+import { asNotice, outcomeBox } from './notices.js';
 import { visible } from './shell.js';
 
 /** A page's heading, a sentence on what it shows, and its main buttons. */
@@ -146,7 +147,10 @@ export function grid(label, columns, keyOf) {
   return element;
 }
 
-/** Buttons that go through pages. `at` is where the shown page begins; `show(next)` takes where the next one does. */
+/**
+ * Buttons that go through pages. `at` is where the shown page begins; `show(next, count)` takes where the next one
+ * does, and how many items this one has. From a last page that has become empty it turns back, and returns false.
+ */
 export function pager(turn) {
   const starts = [];
   let next = null;
@@ -171,11 +175,17 @@ export function pager(turn) {
       return starts.length + 1;
     },
     reset: () => starts.splice(0),
-    show(start) {
+    show(start, count) {
       next = start ?? null;
+      if (count === 0 && next === null && starts.length > 0) {
+        starts.pop();
+        turn();
+        return false;
+      }
       set(back, 'disabled', starts.length === 0);
       set(on, 'disabled', next === null);
       set(element, 'hidden', starts.length === 0 && next === null);
+      return true;
     },
   };
 }
@@ -223,9 +233,9 @@ export const refusalNotice = failure =>
  */
 export function lifetime() {
   const ending = new AbortController();
-  const outcome = h('div', { id: 'outcome', 'aria-live': 'polite' });
+  const outcome = outcomeBox();
   const trouble = h('div', { 'aria-live': 'polite' });
-  let [reading, isWriting] = [null, false];
+  let [reading, isActing, told] = [null, false, 0];
   const warn = what => {
     if (trouble.textContent !== (what?.textContent ?? '')) {
       trouble.replaceChildren(...(what ? [what] : []));
@@ -236,16 +246,23 @@ export function lifetime() {
     signal: ending.signal,
     end: () => ending.abort(),
     tell(...what) {
-      outcome.replaceChildren(...what);
-      what[0]?.scrollIntoView({ block: 'nearest' });
+      told++;
+      outcome.tell(...what);
     },
     /** Runs `work(signal)`, which may return a notice. A newer read ends the one before it. */
     async read(work) {
       reading?.abort();
       const own = (reading = new AbortController());
       const signal = AbortSignal.any([ending.signal, own.signal]);
+      const toldBefore = told;
       try {
-        warn(await work(signal));
+        const remark = await work(signal);
+        signal.throwIfAborted();
+        warn(remark);
+        // A read that began before a write says nothing about its outcome.
+        if (told === toldBefore) {
+          outcome.review();
+        }
       } catch (failure) {
         if (!signal.aborted) {
           warn(failureNotice(failure));
@@ -255,22 +272,9 @@ export function lifetime() {
       }
     },
     /** Runs `work()`, one at a time, and says the sentence or notice that it returns. @returns whether it was done */
-    async write(work) {
-      if (isWriting) {
-        return false;
-      }
-      isWriting = true;
-      try {
-        const done = await work();
-        page.tell(...(done ? [typeof done === 'string' ? notice('good', visible(done)) : done] : []));
-        return true;
-      } catch (failure) {
-        page.tell(refusalNotice(failure));
-        return false;
-      } finally {
-        isWriting = false;
-      }
-    },
+    write: work => act(work, refusalNotice),
+    /** The same for an action that changes nothing, so that its failure leaves no outcome in doubt. */
+    fetch: work => act(work, failureNotice),
     /** Calls `show` now, and again and again while the tab is seen and no read is under way. */
     repeat(show, period) {
       const timer = setInterval(() => reading === null && !document.hidden && show(), period);
@@ -279,4 +283,21 @@ export function lifetime() {
     },
   };
   return page;
+
+  async function act(work, noticeOf) {
+    if (isActing) {
+      return false;
+    }
+    isActing = true;
+    try {
+      const done = await work();
+      page.tell(...(done ? [asNotice(done)] : []));
+      return true;
+    } catch (failure) {
+      page.tell(noticeOf(failure));
+      return false;
+    } finally {
+      isActing = false;
+    }
+  }
 }

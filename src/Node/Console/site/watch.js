@@ -34,6 +34,9 @@ const counted = new Map();
 /** The token that each path has rejected. Nodes write every rejection to their audit log, so it is not sent again. */
 const rejected = new Map();
 
+/** For each question, the number of the newest request, and of the newest whose response is in `state`. */
+const turns = Object.fromEntries(['survey', 'details', 'redundancy'].map(name => [name, { begun: 0, taken: 0 }]));
+
 /** Calls back now and at each change. @returns how to end that */
 export function follow(listener) {
   listeners.add(listener);
@@ -56,31 +59,52 @@ export async function run() {
   }
 }
 
+/** Begins a request. @returns what takes its response into the state, unless that of a later one came first */
+function inTurn(question) {
+  const turn = turns[question];
+  const own = ++turn.begun;
+  return take => {
+    if (own > turn.taken) {
+      turn.taken = own;
+      take();
+      listeners.forEach(listener => listener(state));
+    }
+  };
+}
+
 /** Asks once, now. */
 export async function look() {
-  try {
-    const survey = await get('/v1/cluster/nodes', { patience: 5000 });
-    Object.assign(state, { survey, at: new Date(), failure: null }, facts(survey));
-    state.samples.push(sample(state));
-    state.samples.splice(0, state.samples.length - KEPT);
-  } catch (failure) {
-    state.failure = failure.message;
-  }
-  listeners.forEach(listener => listener(state));
+  const unlessLate = inTurn('survey');
+  await get('/v1/cluster/nodes', { patience: 5000 }).then(
+    survey =>
+      unlessLate(() => {
+        Object.assign(state, { survey, at: new Date(), failure: null }, facts(survey));
+        state.samples.push(sample(state));
+        state.samples.splice(0, state.samples.length - KEPT);
+      }),
+    failure => unlessLate(() => Object.assign(state, { failure: failure.message })),
+  );
 }
 
 /** Asks for the rest of what `raftctl doctor` looks at. What can't be had gives no finding, as there. */
 async function lookAtDetails() {
-  const [survey, sites, subscriptions, issuers, redundancy] = await Promise.all([
+  const unlessLate = inTurn('details');
+  const [survey, sites, subscriptions, issuers] = await Promise.all([
     detail('/v1/cluster/nodes?reports=true'),
     state.leader && detail('/v1/sites?wait=2s'),
     state.leader && detail('/v1/subscriptions?wait=2s'),
     state.leader && detail('/v1/issuers?wait=2s'),
-    detail('/v1/cluster/redundancy'),
+    lookAtRedundancy(),
   ]);
   const reports = survey?.nodes.filter(node => node.report) ?? [];
-  Object.assign(state, { reports, sites, subscriptions, issuers, redundancy });
-  listeners.forEach(listener => listener(state));
+  unlessLate(() => Object.assign(state, { reports, sites, subscriptions, issuers }));
+}
+
+/** Asks which members may be stopped. */
+export async function lookAtRedundancy() {
+  const unlessLate = inTurn('redundancy');
+  const redundancy = await detail('/v1/cluster/redundancy');
+  unlessLate(() => Object.assign(state, { redundancy }));
 }
 
 async function detail(path) {
