@@ -1,8 +1,10 @@
 // Tables without a leader: the quorum and lifetime of a write, and the copy that each node has.
 
 import { get, MAY_REPEAT, send, tablePath } from './api.js';
-import { field, h, notice } from './dom.js';
+import { field, h } from './dom.js';
 import { number } from './format.js';
+import { outcomeBox } from './notices.js';
+import { failureNotice } from './parts.js';
 
 /**
  * The editor's fields for such a table. They appear once `show` gets its quorums; `asksTtl` shows the lifetime for
@@ -70,7 +72,8 @@ export function copyFields(oninput, asksTtl) {
 
 /** Shows each node's copy on request, for counting goes through the whole table. */
 export function copiesPanel(table, isPlaced, signal) {
-  const shown = h('div', { 'aria-live': 'polite' });
+  const shown = outcomeBox('replicas');
+  let looking = null;
   const path = `${tablePath(table)}/copies`;
   return h(
     'section',
@@ -93,17 +96,20 @@ export function copiesPanel(table, isPlaced, signal) {
   );
 
   async function look(repairs) {
+    const own = (looking = Symbol());
     shown.setAttribute('aria-busy', 'true');
-    try {
-      if (repairs) {
-        await send('POST', path, { signal });
-      }
-      shown.replaceChildren(tableOf((await get(path, { signal })).copies, isPlaced));
-    } catch (failure) {
-      shown.replaceChildren(notice('bad', failure.message));
-    } finally {
+    const found = await read(repairs).catch(failureNotice);
+    if (own === looking) {
       shown.removeAttribute('aria-busy');
+      shown.tell(found);
     }
+  }
+
+  async function read(repairs) {
+    if (repairs) {
+      await send('POST', path, { signal });
+    }
+    return tableOf((await get(path, { signal })).copies, isPlaced);
   }
 }
 

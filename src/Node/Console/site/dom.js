@@ -53,9 +53,13 @@ export function keyed(parent, items, keyOf, create, update) {
   const have = new Map(
     [...parent.children].filter(child => child.dataset.key !== undefined).map(child => [child.dataset.key, child]),
   );
+  const keys = items.map(item => String(keyOf(item)));
+  const wanted = new Set(keys);
+  // These go first: a child that is moved past them would lose its focus.
+  have.forEach((child, key) => wanted.has(key) || child.remove());
   let before = null;
-  for (const item of items) {
-    const key = String(keyOf(item));
+  for (const [at, item] of items.entries()) {
+    const key = keys[at];
     let child = have.get(key);
     have.delete(key);
     if (!child) {
@@ -69,7 +73,6 @@ export function keyed(parent, items, keyOf, create, update) {
     }
     before = child;
   }
-  have.forEach(child => child.remove());
 }
 
 /** A field with its label. */

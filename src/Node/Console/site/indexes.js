@@ -3,8 +3,9 @@
 import { exact, get, newKey, pathOf, tablePath } from './api.js';
 import { linkTo, rowsLink } from './cells.js';
 import { confirm } from './dialog.js';
-import { field, h } from './dom.js';
+import { field, h, notice } from './dom.js';
 import { bytes, number } from './format.js';
+import { whileTrue } from './notices.js';
 import { action, badge, form, grid, input, lifetime, named, select } from './parts.js';
 import { raftctl, visible } from './shell.js';
 import { kindOf } from './types.js';
@@ -54,6 +55,8 @@ export function indexesPanel({ name: table, columns, sites }, signal) {
   const unique = h('input', { type: 'checkbox' });
   const sortable = columns.filter(column => kindOf(column).sorts).map(column => [column.name, visible(column.name)]);
   const picks = [];
+  // `awaited` is the name of the index whose creation this panel has yet to report.
+  let [indexes, awaited] = [[], null];
   const last = h(
     'div',
     { class: 'buttons' },
@@ -83,22 +86,47 @@ export function indexesPanel({ name: table, columns, sites }, signal) {
     picks.push(pick);
   }
 
-  function show() {
-    return page.read(async reading => list.show(await readIndexes(table, reading), `${table} has no indexes.`));
+  function stateOf(index) {
+    return indexes.find(each => each.name === index)?.state;
   }
 
-  async function change(method, index, body, done) {
+  function show() {
+    return page.read(async reading => {
+      indexes = await readIndexes(table, reading);
+      list.show(indexes, `${table} has no indexes.`);
+      const built = indexes.find(each => each.name === awaited && each.state !== 'building');
+      if (built) {
+        awaited = null;
+        page.tell(outcomeOf(built));
+      }
+    });
+  }
+
+  /** A node accepts an index before it builds it, and the build can still fail. */
+  function outcomeOf({ name: index, state, error }) {
+    const said = {
+      building: notice('', `Building the index ${visible(index)}.`),
+      ready: `Created the index ${index}.`,
+      failed: notice('bad', h('strong', {}, `The index ${visible(index)} failed. `), visible(error ?? '')),
+    };
+    return whileTrue(said[state], () => stateOf(index) === state);
+  }
+
+  async function change(method, index, body, outcome) {
+    awaited = null;
     const isDone = await page.write(async () => {
       await exact(method, pathOf(indexesPath(table), index), { body, headers: { 'Idempotency-Key': newKey() } });
-      return `${done} the index ${index}.`;
+      return outcome;
     });
-    await show();
+    awaited = isDone && method === 'PUT' ? index : null;
+    show();
     return isDone;
   }
 
   async function create() {
+    const index = name.value.trim();
     const body = JSON.stringify({ columns: picks.map(pick => pick.value).filter(Boolean), unique: unique.checked });
-    if (await change('PUT', name.value.trim(), body, 'Created')) {
+    if (await change('PUT', index, body, outcomeOf({ name: index, state: 'building' }))) {
       picks.splice(1).forEach(pick => pick.parentElement.remove());
       sheet.reset();
     }
@@ -108,7 +136,8 @@ export function indexesPanel({ name: table, columns, sites }, signal) {
     const effects = ['Reads that use this index fail. Rows are kept.', index.unique && 'Duplicates become possible.'];
     const run = raftctl('index drop', table, index.name);
     if (await confirm(`Drop the index ${index.name}?`, effects, 'Drop the index', { run, danger: true })) {
-      await change('DELETE', index.name, undefined, 'Dropped');
+      const dropped = whileTrue(`Dropped the index ${index.name}.`, () => !stateOf(index.name));
+      await change('DELETE', index.name, undefined, dropped);
     }
   }
 }

@@ -1,15 +1,22 @@
-// The actions on members, each with the question that the page asks first.
+// The actions on members, each with the question that the page asks first. They describe the state at the moment of
+// the call. `holds` tells whether `done` is still true. An action and its opposite share a `name`, and so a button.
 
 import { post } from './api.js';
 import { number } from './format.js';
 import { quorum } from './health.js';
 import { state } from './watch.js';
 
-export function actsOf(node, leader, member) {
+const nodeOf = id => state.nodes.find(node => node.id === id);
+
+const leads = id => state.failure === null && state.leader?.id === id;
+
+/** @param listed the leader's entry for each member, by id */
+export function actsOf(node, listed) {
   const acts = [];
   const { id } = node;
+  const { leader } = state;
   if (leader && !node.isLeader && node.role === 'voter' && node.view) {
-    acts.push(handOver(leader, node));
+    acts.push(handOver(node, listed));
   }
   if (!leader && node.view && node.role === 'voter' && node.view.failover === 'manual') {
     acts.push({
@@ -24,11 +31,12 @@ export function actsOf(node, leader, member) {
       ],
       does: () => post('POST', '/v1/cluster/failover', { to: id }),
       done: `${id} leads.`,
+      holds: () => leads(id),
     });
   }
   if (node.view?.drained) {
     acts.push({
-      name: 'undrain',
+      name: 'drain',
       label: 'End draining',
       title: `Let ${id} lead again?`,
       yes: 'End draining',
@@ -36,6 +44,7 @@ export function actsOf(node, leader, member) {
       says: [`${id} may stand for election again. The current leader stays, unless its priority is lower.`],
       does: () => post('POST', '/v1/cluster/undrain', { node: id }),
       done: `${id} is no longer drained.`,
+      holds: () => !nodeOf(id)?.view?.drained,
     });
   } else if (node.view) {
     acts.push({
@@ -50,17 +59,20 @@ export function actsOf(node, leader, member) {
           : `${id} does not lead, and will not until draining is ended.`,
         'It keeps its replica and counts for the quorum. Its readiness check fails, ' +
           'so that load balancers send it no requests.',
-        ...stopWarning(id),
+        stopAdvice(id),
       ],
       does: () => post('POST', '/v1/cluster/drain', { node: id }),
       done: `${id} is drained.`,
+      holds: () => nodeOf(id)?.view?.drained,
     });
   }
   // A read replica never votes, and joins again if it is removed while it runs.
-  return node.replica ? acts : [...acts, ...roleActs(node, member), removal(node)];
+  return node.replica ? acts : [...acts, ...roleActs(node, listed.get(id)), removal(node)];
 }
 
-export function handOver(leader, node) {
+/** @param node null for the best follower */
+export function handOver(node, listed) {
+  const { leader } = state;
   return {
     name: 'lead',
     label: 'Hand over to it',
@@ -71,13 +83,32 @@ export function handOver(leader, node) {
       `${leader.id} stops taking writes, waits until ${node?.id ?? 'the best follower'} has ` +
         `caught up, and lets it be elected.`,
       'Writes wait for some milliseconds meanwhile; none is lost. If it fails, the old leader stays.',
+      takeoverWarning(node, listed),
     ],
     does: () => post('POST', '/v1/cluster/leader?wait=10s', node ? { to: node.id } : {}),
     saysDone: answer => `${answer.leader?.id ?? 'Another node'} leads now, in term ${number(answer.term)}.`,
+    holds: answer => leads(answer.leader?.id) && state.leader.view.term === answer.term,
   };
 }
 
-export function setPriority(id, priority) {
+/** A healthy voter with a higher priority than the new leader undoes a hand-over. */
+function takeoverWarning(node, listed) {
+  const priorityOf = ({ id }) => listed.get(id)?.priority;
+  const ranked = state.nodes
+    .filter(each => each.role === 'voter' && each.works && !each.view.drained)
+    .toSorted((a, b) => priorityOf(b) - priorityOf(a));
+  const [first, next] = [ranked[0], node ?? ranked.find(each => !each.isLeader)];
+  return (
+    first &&
+    next &&
+    state.leader.view.failover !== 'manual' &&
+    priorityOf(first) > priorityOf(next) &&
+    `${first.id} has a higher priority (${priorityOf(first)}) than ${next.id} (${priorityOf(next)}), so it takes ` +
+      `over within seconds. To keep ${next.id} as the leader, raise its priority instead.`
+  );
+}
+
+export function setPriority(id, priority, listed) {
   return {
     title: `Give ${id} the priority ${priority}?`,
     yes: 'Set it',
@@ -87,6 +118,7 @@ export function setPriority(id, priority) {
     ],
     does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { priority }),
     done: `${id} has the priority ${priority}.`,
+    holds: () => listed.get(id)?.priority === priority,
   };
 }
 
@@ -95,7 +127,7 @@ function roleActs(node, member) {
   if (node.role === 'learner') {
     return [
       {
-        name: 'promote',
+        name: 'vote',
         label: 'Promote to voter',
         title: `Give ${id} a vote?`,
         yes: 'Promote it',
@@ -108,12 +140,13 @@ function roleActs(node, member) {
         ],
         does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { role: 'voter' }),
         done: `${id} is now a voter.`,
+        holds: () => nodeOf(id)?.role === 'voter',
       },
     ];
   }
   return [
     {
-      name: 'demote',
+      name: 'vote',
       label: 'Demote to learner',
       title: `Demote ${id} to a learner?`,
       yes: 'Demote it',
@@ -122,6 +155,7 @@ function roleActs(node, member) {
       danger: true,
       does: () => post('PATCH', `/v1/members/${encodeURIComponent(id)}`, { role: 'learner' }),
       done: `${id} is a learner.`,
+      holds: () => nodeOf(id)?.role === 'learner',
     },
   ];
 }
@@ -143,13 +177,17 @@ function removal(node) {
     ],
     does: () => post('DELETE', `/v1/members/${encodeURIComponent(id)}`),
     done: `${id} is removed.`,
+    holds: () => !nodeOf(id),
   };
 }
 
-/** A drain usually comes before a stop. */
-function stopWarning(id) {
-  const reason = state.redundancy?.members.find(member => member.id === id)?.reason;
-  return reason ? [`Don’t stop ${id} now: ${reason.detail}.`] : [];
+/** What `raftctl node can-stop` says; a drain usually comes before a stop. */
+export function stopAdvice(id) {
+  const member = state.failure === null && state.redundancy?.members.find(each => each.id === id);
+  if (member?.canStop) {
+    return `${id} can be stopped.`;
+  }
+  return member?.reason ? `Don’t stop ${id} now: ${member.reason.detail}.` : `Whether ${id} can be stopped is unknown.`;
 }
 
 /** What is left of the quorum when a voter is not one any more. */

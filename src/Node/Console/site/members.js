@@ -3,22 +3,22 @@
 
 import { get, NoAnswer, post, Refusal } from './api.js';
 import { confirm } from './dialog.js';
-import { field, h, notice, set } from './dom.js';
+import { field, h, keyed, notice, set, setText } from './dom.js';
 import { age, entries } from './format.js';
-import { quorum } from './health.js';
-import { actsOf, handOver, setPriority } from './member-actions.js';
-import { head } from './parts.js';
+import { actsOf, handOver, setPriority, stopAdvice } from './member-actions.js';
+import { whileTrue } from './notices.js';
+import { button, head, lifetime } from './parts.js';
 import { quoted } from './shell.js';
-import { follow, look, state } from './watch.js';
+import { follow, look, lookAtRedundancy, state } from './watch.js';
 
 const COLUMNS = ['Member', 'Role', 'Priority', 'State', 'Behind the leader', 'Last heard', 'HTTP', 'Peer', ''];
 
 export const title = 'Members';
 
 export function mount(root) {
-  const said = h('div', { id: 'outcome', 'aria-live': 'polite' });
+  const page = lifetime();
   const body = h('tbody');
-  const duty = h('div', { class: 'buttons' });
+  const best = button('Hand over to the best follower …', () => perform(() => state.leader && handOver(null, listed)));
   const [id, url, peer] = ['new-id', 'new-url', 'new-peer'].map(name =>
     h('input', { id: name, required: true, autocomplete: 'off', spellcheck: 'false' }),
   );
@@ -37,7 +37,7 @@ export function mount(root) {
   const priority = h('input', { id: 'priority', type: 'number', min: 0, max: 1000, value: 100, required: true });
   root.append(
     head(title, 'The nodes of this cluster. Each action asks for confirmation.'),
-    said,
+    ...page.said,
     h(
       'section',
       { class: 'panel' },
@@ -59,7 +59,7 @@ export function mount(root) {
           body,
         ),
       ),
-      duty,
+      h('div', { class: 'buttons' }, best),
     ),
     h(
       'section',
@@ -72,7 +72,8 @@ export function mount(root) {
           class: 'controls',
           onsubmit: event => {
             event.preventDefault();
-            perform(setPriority(preferred.value, priority.valueAsNumber));
+            const act = setPriority(preferred.value, priority.valueAsNumber, listed);
+            perform(() => act);
           },
         },
         field('Voter', preferred),
@@ -108,22 +109,25 @@ export function mount(root) {
     ),
   );
 
-  // The leader's list says what it may do with each; the watch says the rest. Rebuilt only when what it shows has
-  // changed.
-  let [listed, drawn, busy] = [new Map(), '', false];
-  const leave = follow(draw);
-  const timer = setInterval(list, 3000);
-  list();
-  return () => {
-    leave();
-    clearInterval(timer);
-  };
+  // The leader's list says what it may do with each; the watch says the rest.
+  const listed = new Map();
+  let isBusy = false;
+  page.signal.addEventListener('abort', follow(draw));
+  page.repeat(show, 2000);
+  return page.end;
 
-  async function list() {
+  function show() {
+    return page.read(async signal => {
+      await Promise.all([list(signal), lookAtRedundancy()]);
+    });
+  }
+
+  async function list(signal) {
     try {
-      const { members } = await get('/v1/members?wait=1s', { patience: 4000 });
-      listed = new Map(members.map(member => [member.id, member]));
-      draw(state);
+      const { members } = await get('/v1/members?wait=1s', { signal, patience: 4000 });
+      listed.clear();
+      members.forEach(member => listed.set(member.id, member));
+      draw();
     } catch (failure) {
       // Without a leader the watch knows who the members are; the alarms say that there is none.
       if (!(failure instanceof Refusal || failure instanceof NoAnswer)) {
@@ -132,79 +136,49 @@ export function mount(root) {
     }
   }
 
-  function draw({ nodes, leader }) {
-    const rows = nodes.map(node => ({
-      node,
-      told: toldOf(node, listed.get(node.id)),
-      acts: busy ? [] : actsOf(node, leader, listed.get(node.id)),
-    }));
-    const shape = JSON.stringify([busy, rows.map(({ node, acts }) => [node.id, acts.map(act => act.name)])]);
-    if (shape !== drawn) {
-      const held = document.activeElement?.dataset?.act;
-      drawn = shape;
-      body.replaceChildren(
-        ...rows.map(({ node, told, acts }) =>
-          h(
-            'tr',
-            {},
-            h('th', { scope: 'row' }, node.id),
-            told.map((_, at) => h('td', { 'data-name': COLUMNS[at + 1] })),
-            h(
-              'td',
-              {},
-              h(
-                'div',
-                { class: 'acts' },
-                acts.map(act =>
-                  h(
-                    'button',
-                    {
-                      type: 'button',
-                      'data-act': `${act.name} ${node.id}`,
-                      class: act.danger ? 'danger' : '',
-                      'aria-label': `${act.label}: ${node.id}`,
-                      onclick: () => perform(act),
-                    },
-                    `${act.label} …`,
-                  ),
-                ),
-              ),
-            ),
-          ),
-        ),
-      );
-      body.querySelector(`[data-act="${CSS.escape(held ?? '')}"]`)?.focus();
-      const chosen = preferred.value;
-      preferred.replaceChildren(
-        ...nodes
-          .filter(node => node.role !== 'learner')
-          .map(node => new Option(node.id, node.id, false, node.id === chosen)),
-      );
-      duty.replaceChildren(
-        ...(leader
-          ? [
-              h(
-                'button',
-                { type: 'button', onclick: () => perform(handOver(leader, null)) },
-                'Hand over to the best follower …',
-              ),
-            ]
-          : []),
-      );
-    }
-    rows.forEach(({ node, told }, at) => {
-      told.forEach((text, column) => {
-        if (body.rows[at].cells[column + 1].textContent !== text) {
-          body.rows[at].cells[column + 1].textContent = text;
-        }
-      });
-      body.rows[at].className = node.state;
-    });
+  /** Buttons stay while they apply, and with them the focus. */
+  function draw() {
+    keyed(body, state.nodes, node => node.id, makeLine, showLine);
+    keyed(
+      preferred,
+      state.nodes.filter(node => node.role !== 'learner'),
+      node => node.id,
+      node => new Option(node.id),
+    );
+    set(best, 'hidden', !state.leader);
+    set(best, 'aria-disabled', isBusy && 'true');
+  }
+
+  function showLine(line, node) {
+    line.className = node.state;
+    toldOf(node, listed.get(node.id)).forEach((text, at) => setText(line.cells[at + 1], text));
+    keyed(
+      line.lastChild.firstChild,
+      actsOf(node, listed),
+      act => act.name,
+      () => button('', ({ target }) => perform(currentAct(node.id, target.dataset.label))),
+      (child, act) => {
+        setText(child, `${act.label} …`);
+        set(child, 'data-label', act.label);
+        set(child, 'class', act.danger && 'danger');
+        set(child, 'aria-label', `${act.label}: ${node.id}`);
+        set(child, 'aria-disabled', isBusy && 'true');
+      },
+    );
+  }
+
+  /** @returns what describes a member's action by the newest state; it gives undefined once that no longer applies */
+  function currentAct(member, label) {
+    return () =>
+      state.nodes
+        .filter(node => node.id === member)
+        .flatMap(node => actsOf(node, listed))
+        .find(act => act.label === label);
   }
 
   async function add() {
     const member = { id: id.value.trim(), url: url.value.trim(), peer: peer.value.trim(), promote: promote.value };
-    await perform({
+    const act = {
       title: `Add ${member.id}?`,
       yes: 'Add the member',
       done: `${member.id} is a member now, as a learner.`,
@@ -219,28 +193,42 @@ export function mount(root) {
         `raftctl member add ${[member.id, member.url, member.peer].map(quoted).join(' ')} --promote ` +
         `${member.promote}`,
       does: () => post('POST', '/v1/members', member),
-    });
+      holds: () => state.nodes.some(node => node.id === member.id && node.role === 'learner'),
+    };
+    await perform(() => act);
   }
 
-  async function perform(act) {
-    if (!(await confirm(act.title, act.says, act.yes, act))) {
+  async function perform(current) {
+    const act = current();
+    if (isBusy || !act) {
       return;
     }
-    busy = true;
-    draw(state);
-    said.replaceChildren(notice('', 'Sent; waiting for the response.'));
-    try {
-      const answer = await act.does();
-      said.replaceChildren(notice('good', act.saysDone?.(answer) ?? act.done));
-    } catch (failure) {
-      said.replaceChildren(refusalOf(failure));
-    } finally {
-      busy = false;
-      await look();
-      await list();
+    show();
+    const says = () => current()?.says ?? ['The cluster has changed, and this action may no longer apply.'];
+    if (!(await confirm(act.title, says, act.yes, act))) {
+      return;
     }
+    isBusy = true;
+    draw();
+    page.tell(notice('', 'Sent; waiting for the response.'));
+    await page.write(() =>
+      act.does().then(answer => whileTrue(act.saysDone?.(answer) ?? act.done, () => act.holds(answer)), refusalOf),
+    );
+    isBusy = false;
+    draw();
+    await look();
+    await show();
   }
 }
+
+const makeLine = node =>
+  h(
+    'tr',
+    {},
+    h('th', { scope: 'row' }, node.id),
+    COLUMNS.slice(1, -1).map(name => h('td', { 'data-name': name })),
+    h('td', {}, h('div', { class: 'acts' })),
+  );
 
 function refusalOf(failure) {
   if (failure instanceof NoAnswer || failure.isUnknown) {
@@ -269,7 +257,8 @@ const toldOf = (node, member) => [
       : ''),
   String(member?.priority ?? '–'),
   `${node.state}${node.view?.drained ? ', drained' : ''}${node.view?.rebuilding ? ', being rebuilt' : ''}` +
-    (node.view?.diskProblem ? `, disk ${node.view.diskHealth}` : ''),
+    (node.view?.diskProblem ? `, disk ${node.view.diskHealth}` : '') +
+    (node.view?.drained ? `. ${stopAdvice(node.id)}` : ''),
   node.isLeader ? 'it leads' : node.link && node.view ? entries(node.link.lag) : '–',
   node.isLeader
     ? '–'

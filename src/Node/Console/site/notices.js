@@ -3,15 +3,22 @@
 import { h, notice } from './dom.js';
 import { visible } from './shell.js';
 
+/** The node that is read may show a change only a moment after its response, so a notice outlasts so many reviews. */
+const GRACE = 2;
+
 const conditions = new WeakMap();
 
 /** A sentence as the notice of a success; a notice as it is. */
 export const asNotice = what => (typeof what === 'string' ? notice('good', visible(what)) : what);
 
-/** A sentence or notice about a state that others may end. It goes at the first review where `holds()` fails. */
+/** A sentence or notice about a state that others may end. It goes when `holds()` is no longer true. */
 export function whileTrue(what, holds) {
   const element = asNotice(what);
-  conditions.set(element, holds);
+  let grace = GRACE;
+  conditions.set(element, () => {
+    grace = holds() ? 0 : grace - 1;
+    return grace >= 0;
+  });
   return element;
 }
 
@@ -27,7 +34,6 @@ export function outcomeBox(id = 'outcome') {
       box.scrollIntoView({ block: 'nearest' });
     }
   };
-  box.review = () =>
-    [...box.children].filter(each => conditions.has(each) && !conditions.get(each)()).forEach(each => each.remove());
+  box.review = () => [...box.children].forEach(each => conditions.get(each)?.() === false && each.remove());
   return box;
 }

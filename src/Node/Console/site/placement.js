@@ -26,6 +26,7 @@ export function placementPanel(table, signal) {
       }
     } catch (failure) {
       last = '';
+      state.textContent = '';
       shown.replaceChildren(notice('bad', failure.message));
     }
     if (!signal.aborted) {

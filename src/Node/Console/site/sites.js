@@ -1,9 +1,9 @@
 // The clusters that share tables with this one: how far each is heard, and why a link waits.
 
 import { get } from './api.js';
-import { command, h, notice, setText } from './dom.js';
+import { command, h, keyed, notice, setText } from './dom.js';
 import { age, many, number } from './format.js';
-import { failureNotice, head } from './parts.js';
+import { head, lifetime } from './parts.js';
 
 const COLUMNS = ['Site', 'State', 'Lag', 'Backlog', 'Clock', 'Tables', 'Last heard', 'Addresses'];
 const PERIOD = 2000;
@@ -11,8 +11,7 @@ const PERIOD = 2000;
 export const title = 'Sites';
 
 export function mount(root) {
-  const ending = new AbortController();
-  const said = h('div', { 'aria-live': 'polite' });
+  const page = lifetime();
   const facts = h(
     'dl',
     { class: 'tiles' },
@@ -23,7 +22,7 @@ export function mount(root) {
   const body = h('tbody');
   root.append(
     head(title, 'The other clusters that share tables with this one.'),
-    said,
+    ...page.said,
     facts,
     h(
       'section',
@@ -54,54 +53,39 @@ export function mount(root) {
       ),
     ),
   );
-  const timer = setInterval(show, PERIOD);
-  show();
-  return () => {
-    ending.abort();
-    clearInterval(timer);
-  };
+  page.repeat(() => page.read(load), PERIOD);
+  return page.end;
 
-  async function show() {
-    try {
-      const listed = await get('/v1/sites?wait=1s', { signal: ending.signal, patience: 4000 });
-      const { name, conflicts, lost, items, unlinked, warnings, failovers, unfit, held } = listed;
-      [name ?? 'without a name', number(conflicts), number(lost)].forEach((text, at) =>
-        setText(facts.children[at].lastChild, text),
-      );
-      said.replaceChildren(
-        ...(items.length === 0 ? [notice('', 'No other cluster is linked with this one.')] : []),
-        ...(failovers ?? []).map(failover => notice('warn', describe(failover))),
-        ...(unfit ? [notice('warn', `Clients of shared tables should use another site: ${unfit}.`)] : []),
-        ...(held?.length > 0 ? [notice('warn', describeHeld(held))] : []),
-        ...unlinked.map(site => notice('', `Tables are shared with ${site}, which is not linked.`)),
-        ...(warnings ?? []).map(text => notice('warn', `Warning: ${text}.`)),
-      );
-      const rows = items.map(site => [site, toldOf(site)]);
-      if (
-        body.children.length !== rows.length ||
-        rows.some(([site], at) => body.rows[at].cells[0].textContent !== site.name)
-      ) {
-        body.replaceChildren(
-          ...rows.map(([site, told]) =>
-            h(
-              'tr',
-              {},
-              h('th', { scope: 'row' }, site.name),
-              told.map((_, at) => h('td', { 'data-name': COLUMNS[at + 1] })),
-            ),
-          ),
-        );
-      }
-      rows.forEach(([site, told], at) => {
-        body.rows[at].className = site.waits === null ? '' : 'unreachable';
-        told.forEach((text, column) => setText(body.rows[at].cells[column + 1], text));
-      });
-    } catch (failure) {
-      if (!ending.signal.aborted) {
-        said.replaceChildren(failureNotice(failure));
-      }
-    }
+  async function load(signal) {
+    const listed = await get('/v1/sites?wait=1s', { signal, patience: 4000 });
+    const { name, conflicts, lost, items, unlinked, warnings, failovers, unfit, held } = listed;
+    [name ?? 'without a name', number(conflicts), number(lost)].forEach((text, at) =>
+      setText(facts.children[at].lastChild, text),
+    );
+    keyed(body, items, site => site.name, makeLine, showLine);
+    const remarks = [
+      items.length === 0 && notice('', 'No other cluster is linked with this one.'),
+      ...(failovers ?? []).map(failover => notice('warn', describe(failover))),
+      unfit && notice('warn', `Clients of shared tables should use another site: ${unfit}.`),
+      held?.length > 0 && notice('warn', describeHeld(held)),
+      ...unlinked.map(site => notice('', `Tables are shared with ${site}, which is not linked.`)),
+      ...(warnings ?? []).map(text => notice('warn', `Warning: ${text}.`)),
+    ].filter(Boolean);
+    return remarks.length > 0 ? h('div', { class: 'stack' }, remarks) : null;
   }
+}
+
+const makeLine = site =>
+  h(
+    'tr',
+    {},
+    h('th', { scope: 'row' }, site.name),
+    COLUMNS.slice(1).map(name => h('td', { 'data-name': name })),
+  );
+
+function showLine(line, site) {
+  line.className = site.waits === null ? '' : 'unreachable';
+  toldOf(site).forEach((text, at) => setText(line.cells[at + 1], text));
 }
 
 function describe({ site, to, phase, forced, waits }) {
