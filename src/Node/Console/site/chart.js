@@ -103,7 +103,7 @@ export class Chart {
       setText(this.#legend[at].value, text);
       return `${each.name} ${text}`;
     });
-    setText(this.#summary, picked ? new Date(picked.at).toLocaleTimeString('en-GB') : '');
+    setText(this.#summary, picked ? timeOfDay(picked.at) : '');
     set(this.#svg, 'aria-label', `${this.#title}: ${told.join(', ')}`);
   }
 

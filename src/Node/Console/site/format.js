@@ -60,17 +60,21 @@ export function age(ms) {
 export const rate = value =>
   value === null || value === undefined ? UNKNOWN : `${value >= 100 ? whole.format(value) : fine.format(value)} /s`;
 
+/** Every time is shown in UTC, as the values of rows and the log are, and says so. */
+const utc = (time, from, to) => `${new Date(time).toISOString().slice(from, to).replace('T', ' ')} UTC`;
+
 /** The time of day of a date. */
-export const timeOfDay = date => date.toLocaleTimeString('en-GB');
+export const timeOfDay = date => utc(date, -13, -5);
 
 /** A date and its time of day. */
-export const moment = text => (text ? new Date(text).toLocaleString('en-GB') : UNKNOWN);
+export const moment = text => (text ? utc(text, 0, -5) : UNKNOWN);
 
 /** A date and its time of day, to the millisecond. */
-export const instant = time => `${moment(time)}.${String(new Date(time).getMilliseconds()).padStart(3, '0')}`;
+export const instant = time => utc(time, 0, -1);
 
 /** A table without a leader has no revisions: it numbers a write by its time in microseconds. */
-export const writtenAt = stamp => instant(Math.floor(Number(stamp) / 1000));
+export const writtenAt = (stamp, format = instant) => format(Math.floor(Number(stamp) / 1000));
 
-/** A text that fits: the end is left out, and a sign says so. */
-export const short = (text, most) => (text.length <= most ? text : `${text.slice(0, most - 1)}…`);
+/** A text that fits: the end is left out, and a sign says so. No surrogate pair is cut in two. */
+export const short = (text, most) =>
+  text.length <= most ? text : `${text.slice(0, most - 1).replace(/[\ud800-\udbff]$/, '')}…`;

@@ -1,12 +1,22 @@
 // JSON whose numbers keep their digits: a row may hold more of them than a number of this language can.
 
+import { visible } from './shell.js';
+
 const KEEPS = typeof JSON.rawJSON === 'function';
 
 /** A string, a sign, or a word. A string that is not closed ends with its line. */
 export const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|[{}[\],:]|[^ \t\r\n{}[\],:"]+/g;
 
 const NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
+const ESCAPE = /\\u[dD][89abAB]\w\w\\u[dD][c-fC-F]\w\w|\\u\w{4}|\\./g;
 const DEEPEST = 500;
+
+/** Valid JSON with characters in place of their escapes, which nodes write for emoji. Hidden ones stay escaped. */
+export const unescaped = text =>
+  text.replace(ESCAPE, escape => {
+    const letter = JSON.parse(`"${escape}"`);
+    return letter > '~' && letter.isWellFormed() && visible(letter) === letter ? letter : escape;
+  });
 
 /** Reads JSON with whole numbers of 16 digits or more as text: ids must not be rounded. */
 export const plain = text =>
@@ -28,7 +38,7 @@ export function pretty(text) {
   const out = [];
   let depth = 0;
   const line = () => out.push('\n', '  '.repeat(depth));
-  const tokens = text.match(TOKEN) ?? [];
+  const tokens = unescaped(text).match(TOKEN) ?? [];
   tokens.forEach((part, at) => {
     const next = tokens[at + 1];
     if (part === '{' || part === '[') {
@@ -53,8 +63,8 @@ export function pretty(text) {
   return out.join('');
 }
 
-/** JSON on one line, without changing a digit. */
-export const oneLine = text => text.match(TOKEN)?.join('') ?? '';
+/** Valid JSON on one line, without changing a digit. */
+export const oneLine = text => unescaped(text).match(TOKEN)?.join('') ?? '';
 
 /** An object of pairs of a name and JSON; those whose JSON is undefined are left out. */
 export const objectOf = pairs =>

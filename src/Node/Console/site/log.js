@@ -1,5 +1,6 @@
 // The newest lines of this node's log.
 
+import { keepInAddress } from './address.js';
 import { send, whole } from './api.js';
 import { field, h, keyed, setText } from './dom.js';
 import { many, timeOfDay } from './format.js';
@@ -16,10 +17,10 @@ const LEVELS = [
 
 export const title = 'Log';
 
-export function mount(root) {
+export function mount(root, { query }) {
   const page = lifetime();
-  const level = select('log-level', LEVELS, '0', { onchange: draw });
-  const words = input('log-words', { type: 'search', oninput: draw });
+  const level = select('log-level', LEVELS, query.get('level'), { onchange: search });
+  const words = input('log-words', { type: 'search', value: query.get('with') ?? '', oninput: search });
   const follows = h('input', { type: 'checkbox', id: 'log-follow', checked: true });
   const [count, others] = [h('p', { class: 'hint' }), h('p', { class: 'hint' })];
   const list = h('ol', { class: 'log sheet', 'aria-label': 'Lines of the log, the newest first' });
@@ -62,6 +63,11 @@ export function mount(root) {
         return { id: `${seen.get(line)} ${line}`, ...partsOf(line) };
       })
       .reverse();
+    draw();
+  }
+
+  function search() {
+    keepInAddress({ level: Number(level.value), with: words.value });
     draw();
   }
 

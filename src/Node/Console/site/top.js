@@ -1,5 +1,6 @@
 // The slowest requests and the busiest keys, as in `raftctl top`.
 
+import { keepInAddress } from './address.js';
 import { get } from './api.js';
 import { field, h, notice } from './dom.js';
 import { duration, many, number, timeOfDay } from './format.js';
@@ -20,10 +21,15 @@ const keysOf = ({ key, range, query }) =>
 
 export const title = 'Top';
 
-export function mount(root) {
+export function mount(root, { query }) {
   const page = lifetime();
   const spans = [1, 2, 5].map(count => [String(count), many(count, 'minute')]);
-  const minutes = select('top-minutes', spans, '5', { onchange: () => page.read(load) });
+  const minutes = select('top-minutes', spans, query.get('minutes') ?? '5', {
+    onchange: () => {
+      keepInAddress({ minutes: minutes.value });
+      page.read(load);
+    },
+  });
   const slowest = grid(
     'List of requests',
     [
