@@ -1,6 +1,7 @@
 // Lines over time, with axes and units.
 
 import { h, set, setText, svg } from './dom.js';
+import { timeOfDay } from './format.js';
 
 const HEIGHT = 168;
 const RIGHT = 12;

@@ -61,7 +61,10 @@ export const rate = value =>
   value === null || value === undefined ? UNKNOWN : `${value >= 100 ? whole.format(value) : fine.format(value)} /s`;
 
 /** Every time is shown in UTC, as the values of rows and the log are, and says so. */
-const utc = (time, from, to) => `${new Date(time).toISOString().slice(from, to).replace('T', ' ')} UTC`;
+function utc(time, from, to) {
+  const text = new Date(time).toJSON();
+  return text ? `${text.slice(from, to).replace('T', ' ')} UTC` : UNKNOWN;
+}
 
 /** The time of day of a date. */
 export const timeOfDay = date => utc(date, -13, -5);
