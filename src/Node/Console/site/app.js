@@ -1,7 +1,9 @@
 // The page: which view is shown, what is said above it, and the theme.
 
+import { followAddress, query } from './address.js';
 import { confirm } from './dialog.js';
 import { command, h, keyed, set, setText, svg } from './dom.js';
+import { hasDraft } from './drafts.js';
 import { keepFocus } from './focus.js';
 import { age, timeOfDay } from './format.js';
 import { byCause, findings } from './health.js';
@@ -11,7 +13,7 @@ import { follow, run, state } from './watch.js';
 const OLD_MS = 4000;
 
 const main = document.getElementById('main');
-let [leave, shown, isFirst] = [null, '', true];
+let [leave, isFirst] = [null, true];
 
 const menu = document.getElementById('menu');
 const opener = document.getElementById('open-menu');
@@ -70,16 +72,15 @@ function decoded(part) {
 }
 
 function show() {
-  const [path, search = ''] = location.hash.replace(/^#\/?/, '').split('?');
+  const [path] = location.hash.replace(/^#\/?/, '').split('?');
   const [name, ...parts] = path.split('/').map(decoded);
   const known = Object.hasOwn(views, name) ? name : 'overview';
   const { page, under = known } = views[known];
   const choosing = document.activeElement.localName === 'select' ? document.activeElement.id : '';
   leave?.();
-  shown = location.hash;
   unfold(false);
   main.replaceChildren();
-  leave = page.mount(main, { parts, query: new URLSearchParams(search) });
+  leave = page.mount(main, { parts, query: query() });
   document.title = `${page.title} – RaftCluster`;
   menu.querySelectorAll('a').forEach(link => set(link, 'aria-current', link.dataset.view === under ? 'page' : null));
   reveal(state);
@@ -89,33 +90,14 @@ function show() {
     (same || main.querySelector('h1'))?.focus();
   }
   isFirst = false;
-  scrollTo(0, 0);
 }
 
-addEventListener('hashchange', async () => {
-  if (leave?.isDirty?.()) {
-    const wanted = location.hash;
-    history.replaceState(null, '', shown);
-    if (
-      !(await confirm(
-        'Leave without saving?',
-        ['What you changed here is not saved, and is lost when you leave.'],
-        'Leave',
-        { danger: true },
-      ))
-    ) {
-      return;
-    }
-    history.replaceState(null, '', wanted);
-  }
-  show();
-});
+const isDirty = () => leave?.isDirty?.() || hasDraft(main);
 
-addEventListener('beforeunload', event => {
-  if (leave?.isDirty?.()) {
-    event.preventDefault();
-  }
-});
+const mayLeave = () =>
+  confirm('Leave without saving?', ['What you changed here is not saved, and is lost when you leave.'], 'Leave', {
+    danger: true,
+  });
 
 document.getElementById('skip').addEventListener('click', event => {
   event.preventDefault();
@@ -202,5 +184,5 @@ follow(head);
 follow(alarms);
 follow(reveal);
 setInterval(() => head(state), 1000);
-show();
+followAddress({ show, isDirty, mayLeave });
 run();

@@ -1,5 +1,6 @@
 // What pages are made of: a heading, lists, buttons, and what is said of reads and writes.
 
+import { keepInAddress, query } from './address.js';
 import { NoAnswer, Refusal } from './api.js';
 import { h, keyed, notice, set } from './dom.js';
 import { duration, number } from './format.js';
@@ -150,18 +151,28 @@ export function grid(label, columns, keyOf) {
 /**
  * Buttons that go through pages. `at` is where the shown page begins; `show(next, count)` takes where the next one
  * does, and how many items this one has. From a last page that has become empty it turns back, and returns false.
+ * It also returns false on its way to the page that the address has as `name`. The address holds a number, because
+ * where a page begins is tied to a revision, and would bring back old rows.
  */
-export function pager(turn) {
+export function pager(turn, name = 'page') {
   const starts = [];
-  let next = null;
+  let [next, wanted] = [null, Number(query().get(name))];
+  const keep = () => {
+    wanted = starts.length + 1;
+    if (element.isConnected) {
+      keepInAddress({ [name]: wanted > 1 && wanted });
+    }
+  };
   const back = button('Previous page', () => {
     starts.pop();
+    keep();
     turn();
   });
   const on = button('Next page', () => {
     if (next !== null) {
       starts.push(next);
       next = null;
+      keep();
       turn();
     }
   });
@@ -174,14 +185,28 @@ export function pager(turn) {
     get number() {
       return starts.length + 1;
     },
-    reset: () => starts.splice(0),
+    /** The next read is of the first page. */
+    reset() {
+      starts.splice(0);
+      keep();
+    },
+    /** The next reads lead to the same page again, as it is now. */
+    renew: () => starts.splice(0),
     show(start, count) {
       next = start ?? null;
-      if (count === 0 && next === null && starts.length > 0) {
-        starts.pop();
+      if (next !== null && starts.length + 1 < wanted) {
+        starts.push(next);
+        next = null;
         turn();
         return false;
       }
+      if (count === 0 && next === null && starts.length > 0) {
+        starts.pop();
+        keep();
+        turn();
+        return false;
+      }
+      keep();
       set(back, 'disabled', starts.length === 0);
       set(on, 'disabled', next === null);
       set(element, 'hidden', starts.length === 0 && next === null);
