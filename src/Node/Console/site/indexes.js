@@ -4,6 +4,7 @@ import { exact, get, newKey, pathOf, tablePath } from './api.js';
 import { linkTo, rowsLink } from './cells.js';
 import { confirm } from './dialog.js';
 import { field, h, notice } from './dom.js';
+import { carryOver, draftOf } from './drafts.js';
 import { bytes, number } from './format.js';
 import { whileTrue } from './notices.js';
 import { action, badge, form, grid, input, lifetime, named, select } from './parts.js';
@@ -17,8 +18,11 @@ const indexesPath = table => `${tablePath(table)}/indexes`;
 export const readIndexes = async (table, signal) =>
   (await get(`${indexesPath(table)}?consistency=local`, { signal })).items;
 
-/** @param signal ends the panel */
-export function indexesPanel({ name: table, columns, sites }, signal) {
+/**
+ * @param signal ends the panel
+ * @param old the panel that this one replaces, or null
+ */
+export function indexesPanel({ name: table, columns, sites }, signal, old) {
   const page = lifetime();
   signal.addEventListener('abort', page.end);
   page.said[0].id = 'index-outcome';
@@ -52,7 +56,7 @@ export function indexesPanel({ name: table, columns, sites }, signal) {
     index => `${index.name} ${index.unique}`,
   );
   const name = input('index-name', { required: true });
-  const unique = h('input', { type: 'checkbox' });
+  const unique = h('input', { type: 'checkbox', id: 'index-unique' });
   const sortable = columns.filter(column => kindOf(column).sorts).map(column => [column.name, visible(column.name)]);
   const picks = [];
   // `awaited` is the name of the index whose creation this panel has yet to report.
@@ -65,6 +69,10 @@ export function indexesPanel({ name: table, columns, sites }, signal) {
   );
   const sheet = form('controls', create, field('Index name', name), last);
   addPick();
+  const draft = draftOf(sheet);
+  if (old) {
+    carryOver(old, sheet);
+  }
   page.repeat(show, 1000);
   return h(
     'section',
@@ -126,9 +134,12 @@ export function indexesPanel({ name: table, columns, sites }, signal) {
   async function create() {
     const index = name.value.trim();
     const body = JSON.stringify({ columns: picks.map(pick => pick.value).filter(Boolean), unique: unique.checked });
+    const saved = draft.sending();
     if (await change('PUT', index, body, outcomeOf({ name: index, state: 'building' }))) {
-      picks.splice(1).forEach(pick => pick.parentElement.remove());
-      sheet.reset();
+      saved(() => {
+        picks.splice(1).forEach(pick => pick.parentElement.remove());
+        sheet.reset();
+      });
     }
   }
 

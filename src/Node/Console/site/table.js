@@ -6,6 +6,7 @@ import { rowsLink } from './cells.js';
 import { columnsForm, textsOf } from './columns.js';
 import { confirm } from './dialog.js';
 import { field, h, notice, set } from './dom.js';
+import { draftOf, TYPED_SINCE } from './drafts.js';
 import { many } from './format.js';
 import { indexesPanel } from './indexes.js';
 import { objectOf, tree } from './json.js';
@@ -42,7 +43,7 @@ export function mount(root, { parts: [stated] }) {
   const name = stated || null;
   const page = lifetime();
   const place = h('div', { class: 'stack' });
-  let [isDirty, shown] = [false, null];
+  let [draft, shown] = [null, null];
   root.append(
     crumbs(['Tables', '#/tables'], ...(name ? [[name, rowsLink(name)]] : [])),
     head(name ? `Definition of ${name}` : 'New table'),
@@ -50,9 +51,9 @@ export function mount(root, { parts: [stated] }) {
     place,
   );
   load();
-  page.end.isDirty = () => isDirty;
   return page.end;
 
+  /** Shows the stored definition, unless the form has changes by the time that it arrives. */
   function load() {
     return page.read(async signal => {
       const answer = name && (await send('GET', tablePath(name), { signal }));
@@ -60,18 +61,23 @@ export function mount(root, { parts: [stated] }) {
       const sites = await get('/v1/sites?wait=1s', { signal }).catch(() => ({ items: [] }));
       shown?.abort();
       shown = new AbortController();
-      place.replaceChildren(formOf(found, answer?.headers.get('ETag'), sites));
+      const indexes = place.querySelector('#indexes');
+      indexes?.remove();
+      if (!draft?.isChanged()) {
+        place.replaceChildren(formOf(found, answer?.headers.get('ETag'), sites));
+      }
       const definition = JSON.parse(found.text);
       if (definition.columns?.length > 0 && !definition.leaderless) {
-        place.append(indexesPanel(definition, AbortSignal.any([page.signal, shown.signal])));
+        place.append(indexesPanel(definition, AbortSignal.any([page.signal, shown.signal]), indexes));
       }
-      isDirty = false;
     });
   }
 
   function formOf(found, tag, sites) {
-    const [was, texts, terms] = [JSON.parse(found.text), textsOf(found), textsOf(found.members.get('leaderless'))];
-    const wasKind = was.leaderless ? 'leaderless' : was.sites ? 'shared' : 'leader';
+    const texts = textsOf(found);
+    // The table and the definition that the next save replaces. They move on with each save.
+    let [stored, was, terms, wasKind] = [name];
+    baseOn(found);
     const called = input('table-name', { required: true });
     const kinds = KINDS.map(([value]) =>
       h('input', {
@@ -117,7 +123,7 @@ export function mount(root, { parts: [stated] }) {
     const [maxRows, maxBytes] = ['maxRows', 'maxBytes'].map(limit =>
       input(limit, { value: texts.get(limit) ?? '', placeholder: 'no limit' }),
     );
-    const columns = columnsForm(found.members.get('columns')?.items ?? [], changed);
+    const columns = columnsForm(found.members.get('columns')?.items ?? [], arrange);
 
     /** Fields, each with when it applies. */
     const parts = [
@@ -194,13 +200,14 @@ export function mount(root, { parts: [stated] }) {
         h('a', { class: 'button', href: '#/tables' }, 'Cancel'),
       ),
     );
-    sheet.addEventListener('input', changed);
+    sheet.addEventListener('input', arrange);
     arrange();
+    draft = draftOf(sheet);
     return sheet;
 
-    function changed() {
-      isDirty = true;
-      arrange();
+    function baseOn(node) {
+      [was, terms] = [JSON.parse(node.text), textsOf(node.members.get('leaderless'))];
+      wasKind = was.leaderless ? 'leaderless' : was.sites?.length > 0 ? 'shared' : 'leader';
     }
 
     function arrange() {
@@ -275,26 +282,33 @@ export function mount(root, { parts: [stated] }) {
           `Each row keeps ${many(Number(n.value), 'replica')} instead of ${was.leaderless.n}. ` +
             'The others are deleted, so the table tolerates fewer disk failures.',
       ];
-      if (warnings.some(Boolean) && !(await confirm(`Change ${name}?`, warnings, 'Change it', { danger: true }))) {
+      const table = name ?? called.value.trim();
+      const isNew = table !== stored;
+      if (
+        !isNew &&
+        warnings.some(Boolean) &&
+        !(await confirm(`Change ${table}?`, warnings, 'Change it', { danger: true }))
+      ) {
         return;
       }
-      const table = name ?? called.value.trim();
       await page.write(async () => {
-        const body = definition();
+        const [body, saved] = [definition(), draft.sending()];
         if (kind() === 'shared' && sites.name === null && own.value.trim() !== '') {
           await exact('PUT', pathOf('/v1/sites', own.value.trim()), { body: '{"own":true}' });
           sites.name = own.value.trim();
         }
         try {
-          await exact('PUT', tablePath(table), {
+          const condition = tag && !isNew ? { 'If-Match': tag } : { 'If-None-Match': '*' };
+          const { revision } = await exact('PUT', tablePath(table), {
             body,
-            headers: { 'Idempotency-Key': newKey(), ...(tag ? { 'If-Match': tag } : { 'If-None-Match': '*' }) },
+            headers: { 'Idempotency-Key': newKey(), ...condition },
           });
+          [stored, tag] = [table, `"${revision}"`];
         } catch (failure) {
           if (failure.status !== 412) {
             throw failure;
           }
-          return name === null
+          return isNew
             ? notice('bad', h('strong', {}, `There is a table ${table} already. `), 'Nothing was changed.')
             : notice(
                 'bad',
@@ -309,18 +323,21 @@ export function mount(root, { parts: [stated] }) {
                   { class: 'buttons' },
                   button('Take theirs, drop mine', () => {
                     page.tell();
+                    draft.settle();
                     load();
                   }),
                 ),
               );
         }
-        isDirty = false;
-        if (name === null) {
+        saved();
+        baseOn(tree(body));
+        if (name !== null) {
+          await load();
+        } else if (!draft.isChanged() && !page.signal.aborted) {
           location.hash = rowsLink(table);
           return null;
         }
-        await load();
-        return `Saved the definition of ${table}.`;
+        return `Saved the definition of ${table}.${draft.isChanged() ? TYPED_SINCE : ''}`;
       });
     }
   }
