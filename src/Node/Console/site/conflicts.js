@@ -4,6 +4,7 @@ import { absent, exact, get, MAY_REPEAT, newKey, rowPath, send, whole } from './
 import { linkOf } from './cells.js';
 import { confirm } from './dialog.js';
 import { field, h, notice } from './dom.js';
+import { TYPED_SINCE } from './drafts.js';
 import { keeping } from './expiry.js';
 import { instant } from './format.js';
 import { objectOf, oneLine, tree } from './json.js';
@@ -26,7 +27,7 @@ export function mount(root, { parts: [wanted], query }) {
   const controls = h('div', { class: 'controls even' }, field('Table', choice));
   const list = h('div', { class: 'stack' });
   const pages = pager(show);
-  /** The merges that are begun, by key. They outlast a new read of the list. */
+  /** The merges that are begun, by key. Their rows stay in the list until they are saved or cancelled. */
   const drafts = new Map();
   let table = null;
   root.append(
@@ -93,13 +94,15 @@ export function mount(root, { parts: [wanted], query }) {
               : row;
           }),
       );
-      [...drafts.keys()].filter(key => !rows.some(row => row.key === key)).forEach(key => drafts.delete(key));
+      for (const key of [...drafts.keys()].filter(begun => !rows.some(row => row.key === begun))) {
+        rows.push({ ...(await standing(key, signal)), key });
+      }
       list.replaceChildren(
         ...(rows.length > 0
           ? rows.map(card)
           : [h('div', { class: 'empty' }, `No row of ${table.name} has conflicts${start ? ' from here on' : ''}.`)]),
       );
-      return pages.show(found.members.get('next')?.string);
+      pages.show(found.members.get('next')?.string);
     });
   }
 
@@ -152,6 +155,7 @@ export function mount(root, { parts: [wanted], query }) {
           sentence,
           'The versions shown are replaced. A version that arrives in the meantime is kept as a new conflict.',
           ...(version.state === 'lost' && !version.deleted ? ['The row keeps the expiry that it has now.'] : []),
+          drafts.has(row.key) && 'Your merge by hand is dropped.',
         ],
         'Take it',
         { run: raftctl(`conflict resolve --take ${quoted(version.id)}`, `${table.name}/${row.key}`) },
@@ -164,7 +168,7 @@ export function mount(root, { parts: [wanted], query }) {
   /** Replaces the versions that are shown by a row, or by none. */
   async function resolve(row, body, done) {
     const isAnswered = await page.write(async () => {
-      const path = rowPath(table.name, row.key);
+      const [path, sent] = [rowPath(table.name, row.key), drafts.get(row.key)];
       const stored = await fetchRow(path);
       const { versions } = await standing(row.key);
       if (versions.some(version => !row.versions.some(shown => shown.id === version.id))) {
@@ -184,6 +188,9 @@ export function mount(root, { parts: [wanted], query }) {
       }
       const expiry = keptExpiry(versions, body);
       await (body === null ? exact('DELETE', path, { headers }) : exact('PUT', path + expiry, { headers, body }));
+      if (drafts.get(row.key) !== sent) {
+        return done + TYPED_SINCE;
+      }
       drafts.delete(row.key);
       return done;
     });
