@@ -1,10 +1,12 @@
 // One row: its value, changed only if it is still what was shown, and what came of that.
 
-import { get, readFreshOrLocal, rowPath, tablePath } from './api.js';
+import { lastQuery } from './address.js';
+import { get, newRowKey, readFreshOrLocal, rowPath, tablePath } from './api.js';
 import { folderCrumbs, folderOf, linkOf, rowsLink } from './cells.js';
 import { copyFields } from './copies.js';
 import { confirm } from './dialog.js';
 import { command, field, h, notice } from './dom.js';
+import { TYPED_SINCE } from './drafts.js';
 import { editor, fitting } from './editor.js';
 import { expires, expiryText } from './expiry.js';
 import { bytes, number, writtenAt } from './format.js';
@@ -17,6 +19,9 @@ import { readable, storedOf, textOf } from './stored.js';
 import { kindOf } from './types.js';
 
 export const title = 'Row';
+
+/** What was typed on while a row was created, for the page of that row. */
+let carried = null;
 
 export function mount(root, { parts: [table = 'kv', ...names], query }) {
   // Links escape a key's slashes, but people who type an address do not.
@@ -35,7 +40,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
       code.review();
     },
   });
-  const name = input('key', { value: key ?? folder, required: !isJson });
+  const name = input('key', { value: key ?? folder, required: !isJson, oninput: checkKey });
   const code = editor('value', isJson ? 'Row, as JSON' : 'Value', weigh);
   const value = code.area;
   const save = h('button', { type: 'submit', class: 'primary' }, isNew ? 'Create' : 'Save');
@@ -44,7 +49,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   const sheet = form(
     'editor panel',
     () => submit(base),
-    isNew && field('Key', name, isJson ? 'if empty, a key is generated' : null),
+    isNew && field('Key', name, isJson ? `if ${folder ? 'left as it is' : 'empty'}, a key is generated` : null),
     code.element,
     !isJson && field('Content type', type),
     h(
@@ -58,7 +63,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
       { class: 'buttons' },
       save,
       !isNew && [button('Reload', reload), button('Download', download)],
-      h('a', { class: 'button', href: rowsLink(table, folder) }, 'Back to the rows'),
+      h('a', { class: 'button', href: backLink() }, 'Back to the rows'),
       !isNew && button('Delete', askToDelete, { class: 'danger apart' }),
     ),
   );
@@ -66,7 +71,8 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
 
   // `base` is the row that the editor shows, which must still be there at a write; null for none.
   let [base, shown, shownType, ends] = [null, '', type.value, '\n'];
-  let isCopied = false;
+  // `sent` is what the form held when the last write began. A retry sends that again, whatever was typed since.
+  let [isCopied, sent] = [false, null];
   const defined = define();
   const write = rowWriter({
     table,
@@ -79,16 +85,23 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     submit,
     reload,
     isCopied: defined.then(() => isCopied),
-    key: () => key ?? name.value,
+    sending,
+    key: () => sent.key,
     expires: () => base !== null && expires(base.expiry),
     takeTheirs: () => load(true),
   });
   if (isNew) {
     code.set(isJson ? '{}' : '');
+    checkKey();
     settle();
+  } else if (carried?.link === linkOf(table, key)) {
+    code.set(carried.value);
+    tell(notice('good', h('strong', {}, 'Created'), `.${TYPED_SINCE}`));
+    load(false, carried.tag, { ...typedNow(), value: carried.sent });
   } else {
     load(true);
   }
+  carried = null;
   const end = () => ending.abort();
   end.isDirty = isChanged;
   return end;
@@ -116,10 +129,37 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     return value.value !== shown || type.value !== shownType || copies.query() !== null;
   }
 
-  /** What the editor holds is saved, or is not wanted any more. */
-  function settle() {
-    [shown, shownType] = [value.value, type.value];
-    copies.clear();
+  function typedNow() {
+    return { name: name.value, value: value.value, type: type.value, expiry: copies.query() };
+  }
+
+  /** The name of the folder, which the form begins with, is not yet a key. */
+  function isKeyMissing() {
+    return isNew && folder !== '' && name.value === folder;
+  }
+
+  function checkKey() {
+    name.setCustomValidity(!isJson && isKeyMissing() ? `Add the row’s name after ${folder}` : '');
+  }
+
+  function sending() {
+    sent = { ...typedNow(), key: key ?? (isKeyMissing() ? folder + newRowKey() : name.value) };
+  }
+
+  /** The last search, if the row may have been opened from it; else the row's folder. */
+  function backLink() {
+    const search = lastQuery(rowsLink(table));
+    return search.size > 0 && (key ?? folder).startsWith(search.get('prefix') ?? '')
+      ? `${rowsLink(table)}?${search}`
+      : rowsLink(table, folder);
+  }
+
+  /** That much is saved, or is not wanted any more. What differs from it stays in the form, as a change. */
+  function settle(typed = typedNow()) {
+    [shown, shownType] = [typed.value, typed.type];
+    if (copies.query() === typed.expiry) {
+      copies.clear();
+    }
     weigh();
     code.review();
   }
@@ -144,10 +184,12 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     }
   }
 
-  /** `written` is the tag of this page's own write, if the read follows one. */
-  async function load(clears, written = null) {
+  /**
+   * @param written the tag of this page's own write, if the read follows one
+   * @param typed what the row may replace in the form
+   */
+  async function load(clears, written = null, typed = typedNow()) {
     sheet.setAttribute('aria-busy', 'true');
-    const typed = value.value;
     try {
       const { answer, stale } = await readFreshOrLocal(rowPath(table, key), signal);
       const found = await storedOf(answer, signal);
@@ -159,13 +201,10 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
         ...[stale && staleNotice(answer, stale), found.hasConflicts && conflictNotice(table, key)].filter(Boolean),
       );
       // What was typed during the read stays, and is based on no row that its writer has not seen.
-      const isUntouched = value.value === typed;
-      if (isUntouched || found.tag === written) {
+      if (value.value === typed.value || found.tag === written) {
         base = found;
         describe(answer.headers.get('Raft-Node'));
-      }
-      if (isUntouched) {
-        fill();
+        fill(typed);
       }
     } catch (failure) {
       if (!signal.aborted) {
@@ -201,13 +240,17 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     );
   }
 
-  function fill() {
+  function fill(typed) {
     const { text, why } = textOf(base.raw);
-    type.value = base.type;
-    value.readOnly = why !== null;
+    const stored = why ? '' : readable(base.raw, isJson).replaceAll('\r\n', '\n');
     ends = text?.includes('\r\n') ? '\r\n' : '\n';
-    value.value = why ? '' : readable(base.raw, isJson);
-    settle();
+    if (type.value === typed.type) {
+      type.value = base.type;
+    }
+    if (value.value === typed.value) {
+      [value.value, value.readOnly] = [stored, why !== null];
+    }
+    settle({ ...typed, value: stored, type: base.type });
     if (why) {
       const run = isJson ? raftctl('row get', table, key) : raftctl('get', key);
       said.append(
@@ -292,25 +335,36 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
       tell(
         notice('good', h('strong', {}, 'Deleted'), isCopied ? `${where}.` : ` in revision ${number(done.revision)}.`),
       );
-      [base, value.value, value.readOnly] = [null, '', false];
-      settle();
+      [base, value.readOnly] = [null, false];
+      if (value.value === sent.value) {
+        value.value = '';
+      }
+      settle({ ...sent, value: '' });
       facts.replaceChildren();
       past.reload();
     } else if (isNew) {
-      settle();
-      const made = (answer.headers.get('Location') ?? new URL(answer.url).pathname).split('/rows/').at(-1);
-      location.hash = linkOf(table, name.value || decodeURIComponent(made));
+      created(answer);
     } else {
-      tell(
-        notice(
-          'good',
-          h('strong', {}, 'Saved'),
-          ` as ${isCopied ? '' : `revision ${number(done.revision)}, `}version ${number(done.version)}${where}.`,
-        ),
-      );
-      settle();
-      await load(false, answer.headers.get('ETag'));
+      settle(sent);
+      const version = `${isCopied ? '' : `revision ${number(done.revision)}, `}version ${number(done.version)}`;
+      tell(notice('good', h('strong', {}, 'Saved'), ` as ${version}${where}.`, isChanged() && TYPED_SINCE));
+      await load(false, answer.headers.get('ETag'), sent);
     }
+  }
+
+  function created(answer) {
+    const made = (answer.headers.get('Location') ?? new URL(answer.url).pathname).split('/rows/').at(-1);
+    const [link, now] = [linkOf(table, sent.key || decodeURIComponent(made)), typedNow()];
+    if (['name', 'type', 'expiry'].some(part => now[part] !== sent[part])) {
+      // The form has become the draft of another row.
+      tell(notice('good', h('strong', {}, 'Created '), h('a', { href: link }, 'the row'), `.${TYPED_SINCE}`));
+      return;
+    }
+    if (now.value !== sent.value) {
+      carried = { link, tag: answer.headers.get('ETag'), value: now.value, sent: sent.value };
+    }
+    settle();
+    location.hash = link;
   }
 
   function download() {

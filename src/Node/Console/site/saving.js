@@ -63,6 +63,9 @@ export function rowWriter(view) {
    * A table without a leader has no conditional writes, so the read before the write is its only check.
    */
   function write(mine, seen) {
+    if (!isBusy) {
+      view.sending();
+    }
     return alone(async () => {
       const headers = { 'Idempotency-Key': newKey(), ...(mine?.type && { 'Content-Type': mine.type }) };
       if (isNew && isJson && view.key() === '') {
