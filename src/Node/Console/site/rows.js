@@ -1,5 +1,6 @@
 // The rows of a table, folder by folder and page by page, in one picture.
 
+import { keepInAddress } from './address.js';
 import { exact, get, newKey, rowsPath } from './api.js';
 import { folderCrumbs, folderOf, keyText, linkTo, rowsLink, timeOf, valueOf } from './cells.js';
 import { copiesPanel } from './copies.js';
@@ -9,7 +10,7 @@ import { confirm } from './dialog.js';
 import { command, field, h, set, setText, svg } from './dom.js';
 import { expiryText } from './expiry.js';
 import { filtersOf } from './filters.js';
-import { bytes, many, number, short, writtenAt } from './format.js';
+import { bytes, many, moment, number, short, writtenAt } from './format.js';
 import { foundLine } from './found.js';
 import { readIndexes } from './indexes.js';
 import { listPage } from './listing.js';
@@ -73,10 +74,16 @@ export function mount(root, { parts: [stated], query }) {
 
   let [asked, definition, indexes, searching] = [null, null, [], null];
   const chosen = new Set();
-  begin();
+  ask();
   return page.end;
 
   function begin() {
+    pages.reset();
+    return ask();
+  }
+
+  /** Reads the search anew, and keeps its page. */
+  function ask() {
     const typed = table === 'kv' ? '' : where.value.trim();
     const [index, sort] = order.value.startsWith(COLUMN) ? ['', order.value.slice(1)] : [order.value, ''];
     const isDescending = descending.checked;
@@ -94,20 +101,17 @@ export function mount(root, { parts: [stated], query }) {
     searching?.abort();
     searching = new AbortController();
     summary.replaceChildren();
-    const address = new URLSearchParams(
-      Object.entries({
-        prefix: prefix.value,
-        where: where.value,
-        flat: !folders.checked,
-        index,
-        sort,
-        desc: isDescending,
-      }).filter(([, value]) => value),
-    );
-    history.replaceState(null, '', hashOf('rows', table) + (address.size > 0 ? `?${address}` : ''));
+    keepInAddress({
+      prefix: prefix.value,
+      where: where.value,
+      flat: !folders.checked,
+      index,
+      sort,
+      desc: isDescending,
+    });
     way.replaceChildren(folderCrumbs(table, folderOf(asked.prefix)));
     add.href = rowsLink(table, folderOf(asked.prefix)).replace('rows', 'new');
-    pages.reset();
+    pages.renew();
     return show();
   }
 
@@ -187,7 +191,7 @@ export function mount(root, { parts: [stated], query }) {
         return found.stale && staleNotice(found.answer, found.stale);
       } catch (failure) {
         if (!signal.aborted) {
-          list.replaceChildren(button('Try again', begin));
+          list.replaceChildren(button('Try again', ask));
           removeAll.hidden = true;
         }
         throw failure;
@@ -262,7 +266,7 @@ export function mount(root, { parts: [stated], query }) {
       rows.some(expiry) && { name: 'Expires', class: 'meta', cell: expiry },
       { name: 'Version', class: 'meta number', cell: row => number(row.version) },
       definition.leaderless
-        ? { name: 'Written', class: 'meta number', cell: row => writtenAt(row.revision).slice(0, -4) }
+        ? { name: 'Written', class: 'meta number', cell: row => writtenAt(row.revision, moment) }
         : { name: 'Revision', class: 'meta number', cell: row => number(row.revision) },
     ].filter(Boolean);
   }
@@ -364,7 +368,7 @@ export function mount(root, { parts: [stated], query }) {
         await (definition.leaderless ? deleteEach(table, rows) : deleteTogether(table, rows));
         return `Deleted ${many(rows.length, 'row')}.`;
       });
-      await begin();
+      await ask();
     }
   }
 
