@@ -5,10 +5,12 @@ import { linkTo } from './cells.js';
 import { field, h, keyed, notice, setText } from './dom.js';
 import { many, number, short, timeOfDay } from './format.js';
 import { compact, read } from './json.js';
+import { outcomeBox } from './notices.js';
 import { head } from './parts.js';
 import { visible } from './shell.js';
 
 const KEPT = 300;
+const RECHECK_MS = 2000;
 const SHOWN = 200;
 const RECENT = 100;
 
@@ -58,7 +60,7 @@ export function mount(root, { query }) {
   );
   const status = h('p', { class: 'status', role: 'status', id: 'feed-status' });
   const count = h('p', { class: 'muted' });
-  const said = h('div', { 'aria-live': 'assertive' });
+  const said = outcomeBox();
   const list = h('ol', { class: 'events', 'aria-label': 'Changes, the newest first' });
   root.append(
     head(title, 'What each transaction did to which row, as it happens.'),
@@ -78,6 +80,7 @@ export function mount(root, { query }) {
   );
 
   const events = [];
+  let recheck = 0;
   let looksBack = !from.value;
   let [running, cursor, session, seen, frame] = [null, query.get('from') || null, null, 0, 0];
   [table, prefix, from, ...kinds.map(each => each.firstElementChild)].forEach(input =>
@@ -87,12 +90,10 @@ export function mount(root, { query }) {
   return pause;
 
   /** Other rows are meant: what was shown is no part of it. */
-  function restart(event) {
-    if (event.target === from || !from.value) {
-      [cursor, session, looksBack] = [from.value || null, null, !from.value];
-      events.splice(0);
-      render();
-    }
+  function restart() {
+    [cursor, session, looksBack, seen] = [from.value || null, null, !from.value, 0];
+    events.splice(0);
+    render();
     pause();
     resume();
   }
@@ -100,12 +101,13 @@ export function mount(root, { query }) {
   function pause() {
     running?.abort();
     running = null;
+    said.tell();
     setText(toggle, 'Resume');
     tell('Paused');
   }
 
   function resume() {
-    said.replaceChildren();
+    said.tell();
     if (!kinds.some(each => each.firstElementChild.checked)) {
       tell('Paused: no kind of change is chosen');
       setText(toggle, 'Resume');
@@ -156,7 +158,7 @@ export function mount(root, { query }) {
       from.value = next ?? '';
       resume();
     };
-    said.replaceChildren(
+    said.tell(
       notice(
         'bad',
         h('p', {}, h('strong', {}, failure.problem.title), `: ${failure.message}`),
@@ -198,6 +200,7 @@ export function mount(root, { query }) {
       return;
     }
     looksBack = false;
+    noteAbsence(asked.get('table'), answer, signal);
     session ??= answer.headers.get('Raft-Session');
     cursor ??= String(Number(answer.headers.get('Raft-Revision')) + 1);
     tell(`Following ${answer.headers.get('Raft-Node')}`);
@@ -216,6 +219,25 @@ export function mount(root, { query }) {
       lines.filter(Boolean).forEach(take);
       tell(`Following ${answer.headers.get('Raft-Node')}`);
     }
+  }
+
+  /** A feed waits for a table that does not exist, and sends nothing when it is created, so the page asks again. */
+  function noteAbsence(name, answer, signal) {
+    clearTimeout(recheck);
+    if (!answer.headers.has('Raft-Table-Absent')) {
+      said.tell();
+      return;
+    }
+    if (!said.hasChildNodes()) {
+      said.tell(notice('warn', `There is no table ${visible(name)}. Its changes appear here once it is created.`));
+    }
+    recheck = setTimeout(async () => {
+      const path = `/v1/changes?${new URLSearchParams({ table: name })}`;
+      const now = await send('HEAD', path, { signal }).catch(() => answer);
+      if (!signal.aborted) {
+        noteAbsence(name, now, signal);
+      }
+    }, RECHECK_MS);
   }
 
   function take(line) {

@@ -1,6 +1,7 @@
 // The line above the rows: what was asked for, how many rows that is, and their export.
 
 import { download } from './csv.js';
+import { readDefinition } from './definition.js';
 import { h, set, setText } from './dom.js';
 import { understood } from './filters.js';
 import { many } from './format.js';
@@ -13,7 +14,7 @@ const COUNT_MS = 3000;
 /** @param signal ends the count, when another search begins */
 export function foundLine(page, asked, definition, signal) {
   const total = h('span', { id: 'total' });
-  const save = button('Export CSV', () => page.write(exportRows), { class: 'quiet' });
+  const save = button('Export CSV', () => page.fetch(exportRows), { class: 'quiet' });
   const filters = asked.filters.flatMap((filter, at) => [
     at ? ' and ' : ' with ',
     understood(filter, definition.columns),
@@ -39,8 +40,12 @@ export function foundLine(page, asked, definition, signal) {
     set(save, 'aria-disabled', 'true');
     try {
       const progress = rows => setText(save, `Exporting: ${many(rows, 'row')}`);
-      const { rows, stale } = await download(asked, definition.columns, page.signal, progress);
+      const { columns } = await readDefinition(asked.table, page.signal);
+      const { rows, stale } = await download(asked, columns, page.signal, progress);
       return `Exported ${many(rows, 'row')}${stale ? ' from this node’s replica, which may be stale' : ''}.`;
+    } catch (failure) {
+      failure.message += '. The export did not finish, and no file was saved.';
+      throw failure;
     } finally {
       set(save, 'aria-disabled', null);
       setText(save, 'Export CSV');

@@ -3,6 +3,7 @@
 import { absent, exact, newKey, pathOf } from './api.js';
 import { confirm } from './dialog.js';
 import { field, h } from './dom.js';
+import { whileTrue } from './notices.js';
 import { action, badge, form, grid, head, input, lifetime, muted, named } from './parts.js';
 import { raftctl, visible } from './shell.js';
 
@@ -19,6 +20,8 @@ export function mount(root) {
   const page = lifetime();
   // The issuer that the form was filled from, so that saving it undoes no other administrator's change.
   let edited = null;
+  let issuers = [];
+  const issuerOf = called => issuers.find(issuer => issuer.name === called);
   const name = input('issuer-name', { required: true });
   const definition = h('textarea', {
     id: 'issuer-definition',
@@ -48,7 +51,7 @@ export function mount(root) {
         ],
       },
     ],
-    issuer => issuer.name,
+    issuer => `${issuer.revision} ${issuer.name}`,
   );
   root.append(
     head(title, 'Users sign in with the JWTs of these providers. Rules turn their claims into rights.'),
@@ -67,13 +70,14 @@ export function mount(root) {
       ),
     ),
   );
-  show();
+  page.repeat(show, 5000);
   return page.end;
 
   function show() {
-    return page.read(async signal =>
-      list.show((await exact('GET', ROOT, { signal })).items, 'There is no issuer yet.'),
-    );
+    return page.read(async signal => {
+      issuers = (await exact('GET', ROOT, { signal })).items;
+      list.show(issuers, 'There is no issuer yet.');
+    });
   }
 
   function edit({ name: called, keyIds, error, disabled, revision, ...specified }) {
@@ -97,7 +101,9 @@ export function mount(root) {
       const { error } = await exact('PUT', path, { body: definition.value, headers });
       edited = null;
       name.form.reset();
-      return error ? `Defined ${called}, but: ${error}.` : `Defined ${called}.`;
+      return error
+        ? whileTrue(`Defined ${called}, but: ${error}.`, () => issuerOf(called)?.error)
+        : whileTrue(`Defined ${called}.`, () => issuerOf(called));
     });
     await show();
   }
@@ -120,7 +126,7 @@ export function mount(root) {
       await page.write(async () => {
         await exact('DELETE', pathOf(ROOT, called), { headers: { 'Idempotency-Key': newKey() } });
         edited = edited?.called === called ? null : edited;
-        return `Deleted ${called}.`;
+        return whileTrue(`Deleted ${called}.`, () => !issuerOf(called));
       });
       await show();
     }

@@ -80,7 +80,7 @@ export const factsOf = pairs =>
  *   its buttons
  * @param keyOf what tells items apart. Cells that look the same stay with their listeners, so it must cover what those
  *   use
- * @returns an element with `show(items, what to say when there are none)`
+ * @returns an element with `show(items, what to say when there are none)`, and the `items` that it shows
  */
 export function grid(label, columns, keyOf) {
   const body = h('tbody');
@@ -117,7 +117,9 @@ export function grid(label, columns, keyOf) {
           { scope: at === 0 && 'row', class: column.class, 'data-name': at > 0 && column.name },
           column.cell(item),
         );
+  element.items = [];
   element.show = (items, ...none) => {
+    element.items = items;
     keyed(
       body,
       items,

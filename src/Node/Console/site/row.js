@@ -4,6 +4,7 @@ import { lastQuery } from './address.js';
 import { get, newRowKey, readFreshOrLocal, rowPath, tablePath } from './api.js';
 import { folderCrumbs, folderOf, linkOf, rowsLink } from './cells.js';
 import { copyFields } from './copies.js';
+import { readDefinition } from './definition.js';
 import { confirm } from './dialog.js';
 import { command, field, h, notice } from './dom.js';
 import { TYPED_SINCE } from './drafts.js';
@@ -12,7 +13,9 @@ import { expires, expiryText } from './expiry.js';
 import { bytes, number, writtenAt } from './format.js';
 import { historyPanel } from './history.js';
 import { objectOf, pretty, treeOrNull } from './json.js';
+import { outcomeBox } from './notices.js';
 import { button, factsOf, failureNotice, form, hashOf, head, input, named, staleNotice } from './parts.js';
+import { restoring } from './restoring.js';
 import { conflictNotice, rowWriter } from './saving.js';
 import { raftctl } from './shell.js';
 import { readable, storedOf, textOf } from './stored.js';
@@ -30,7 +33,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   const { signal } = ending;
   const [isJson, isNew] = [table !== 'kv', key === null];
   const folder = folderOf(key ?? query.get('prefix') ?? '');
-  const said = h('div', { id: 'outcome', 'aria-live': 'polite' });
+  const said = outcomeBox();
   const facts = h('dl', { class: 'facts' });
   const type = input('content-type', {
     value: 'text/plain; charset=utf-8',
@@ -189,15 +192,18 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
    * @param typed what the row may replace in the form
    */
   async function load(clears, written = null, typed = typedNow()) {
+    loading?.abort();
+    loading = new AbortController();
+    const own = AbortSignal.any([signal, loading.signal]);
     sheet.setAttribute('aria-busy', 'true');
     try {
-      const { answer, stale } = await readFreshOrLocal(rowPath(table, key), signal);
-      const found = await storedOf(answer, signal);
+      const { answer, stale } = await readFreshOrLocal(rowPath(table, key), own);
+      const found = await storedOf(answer, own);
       await defined;
-      if (clears) {
-        said.replaceChildren();
-      }
-      said.append(
+      await readColumns(own).catch(() => null);
+      own.throwIfAborted();
+      said.tell(
+        ...(clears ? [] : said.children),
         ...[stale && staleNotice(answer, stale), found.hasConflicts && conflictNotice(table, key)].filter(Boolean),
       );
       // What was typed during the read stays, and is based on no row that its writer has not seen.
@@ -207,20 +213,33 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
         fill(typed);
       }
     } catch (failure) {
-      if (!signal.aborted) {
+      if (!own.aborted) {
         base = null;
         facts.replaceChildren();
-        said.replaceChildren(
+        said.tell(
           failure.problem?.code === 'absent'
             ? notice('warn', h('strong', {}, 'There is no such row'), '. It may have been deleted. Saving creates it.')
             : failureNotice(failure),
         );
       }
     } finally {
-      sheet.removeAttribute('aria-busy');
-      weigh();
-      past?.reload();
+      if (!own.aborted) {
+        sheet.removeAttribute('aria-busy');
+        weigh();
+        past?.reload();
+      }
     }
+  }
+
+  /** The table's columns as they are now. The editor checks by them from then on. */
+  async function readColumns(reading) {
+    if (!isJson) {
+      return undefined;
+    }
+    const { columns } = await readDefinition(table, reading);
+    code.check = fitting(columns);
+    code.review();
+    return columns;
   }
 
   function describe(node) {
@@ -283,24 +302,35 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   }
 
   async function bringBack(old) {
-    if (
-      await confirm(
-        `Bring back revision ${number(old.revision)}?`,
-        [
-          'Its value is written as a new version, so the history loses nothing.',
-          isChanged() && 'What you typed in the editor is dropped.',
-        ],
-        'Bring it back',
-      )
-    ) {
-      await write(old, base);
+    let restored;
+    try {
+      restored = restoring(old, base, await readColumns(signal));
+    } catch (failure) {
+      return tell(failureNotice(failure));
+    }
+    const { raw, misfit, sentences } = restored;
+    const says = [
+      misfit
+        ? `It does not fit the table any more: ${misfit}. It opens in the editor, where you can correct and save it.`
+        : 'Its value is written as a new version, so the history loses nothing.',
+      ...sentences,
+      isChanged() && 'What you typed in the editor is dropped.',
+    ];
+    if (!(await confirm(`Bring back revision ${number(old.revision)}?`, says, misfit ? 'Edit it' : 'Bring it back'))) {
+      return;
+    }
+    if (misfit) {
+      code.set(readable(raw, true));
+      weigh();
+      value.focus();
+    } else {
+      await write({ ...old, raw }, base);
     }
   }
 
   function tell(what) {
     if (!signal.aborted) {
-      said.replaceChildren(what);
-      what.scrollIntoView({ block: 'nearest' });
+      said.tell(what);
     }
   }
 

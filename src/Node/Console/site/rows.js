@@ -5,6 +5,7 @@ import { exact, get, newKey, rowsPath } from './api.js';
 import { folderCrumbs, folderOf, keyText, linkTo, rowsLink, timeOf, valueOf } from './cells.js';
 import { copiesPanel } from './copies.js';
 import { placementPanel } from './placement.js';
+import { readDefinition } from './definition.js';
 import { deleteEach, deleteTogether } from './deleting.js';
 import { confirm } from './dialog.js';
 import { command, field, h, set, setText, svg } from './dom.js';
@@ -115,23 +116,29 @@ export function mount(root, { parts: [stated], query }) {
     return show();
   }
 
-  async function define(signal) {
+  async function offerTables(signal) {
     const { items } = await get('/v1/tables?consistency=local', { signal });
     const names = new Set([...items.map(each => each.name), table]);
     tables.replaceChildren(...[...names].map(name => h('option', { value: name }, name)));
     tables.value = table;
-    const found = items.find(each => each.name === table) ?? {};
-    if (found.leaderless?.partitions) {
+  }
+
+  /** A token that is limited to some rows may be refused each of these, and the rows show without them. */
+  async function define(signal) {
+    const unlessRefused = (read, otherwise) =>
+      read.catch(failure => ([403, 404].includes(failure.status) ? otherwise : Promise.reject(failure)));
+    if (definition === null) {
+      await unlessRefused(offerTables(signal));
+    }
+    const found = await unlessRefused(readDefinition(table, signal), {});
+    if (found.leaderless?.partitions && !root.querySelector('#placement')) {
       search.before(placementPanel(table, page.signal));
     }
-    if (found.leaderless) {
+    if (found.leaderless && !root.querySelector('#copies')) {
       root.append(copiesPanel(table, Boolean(found.leaderless.partitions), page.signal));
     }
     if (found.columns && !found.leaderless) {
-      // A token that is limited to some rows may not list the indexes, and the rows show without them.
-      indexes = (
-        await readIndexes(table, signal).catch(failure => (failure.status ? [] : Promise.reject(failure)))
-      ).filter(index => index.state === 'ready');
+      indexes = (await unlessRefused(readIndexes(table, signal), [])).filter(index => index.state === 'ready');
       const choices = new Map([
         ['', 'Key'],
         ...found.columns.map(column => [COLUMN + column.name, column.name]),
@@ -174,8 +181,7 @@ export function mount(root, { parts: [stated], query }) {
     return page.read(async signal => {
       list.setAttribute('aria-busy', 'true');
       try {
-        // A token for some rows alone may be refused the list of tables.
-        definition ??= await define(signal).catch(failure => (failure.status === 403 ? {} : Promise.reject(failure)));
+        definition = await define(signal);
         asked.filters = filtersOf(asked.typed, definition.columns);
         const found = await listPage(asked, pages.at, signal);
         list.replaceChildren(found.entries.length === 0 ? h('div', { class: 'empty' }, nothing(found)) : sheet(found));
@@ -196,9 +202,11 @@ export function mount(root, { parts: [stated], query }) {
         }
         throw failure;
       } finally {
-        list.removeAttribute('aria-busy');
-        chosen.clear();
-        count();
+        if (!signal.aborted) {
+          list.removeAttribute('aria-busy');
+          chosen.clear();
+          count();
+        }
       }
     });
   }

@@ -45,10 +45,12 @@ export function rowWriter(view) {
       isCopied = await view.isCopied;
       await work();
     } catch (failure) {
+      // The read before a write is the first to meet a key or a token that the node rejects.
+      const cause = failure.status < 500 ? `${failure.problem.title}: ` : 'The row can’t be read. ';
       tell(
         notice(
           'bad',
-          h('p', {}, h('strong', {}, 'The row can’t be read. '), `${failure.message}.`),
+          h('p', {}, h('strong', {}, cause), `${failure.message}.`),
           h('p', {}, 'Nothing was changed.'),
         ),
       );

@@ -4,6 +4,7 @@ import { exact, pathOf } from './api.js';
 import { confirm } from './dialog.js';
 import { h } from './dom.js';
 import { age, many, number } from './format.js';
+import { whileTrue } from './notices.js';
 import { action, badge, grid, hashOf, head, lifetime, muted, named } from './parts.js';
 import { raftctl, visible } from './shell.js';
 
@@ -35,7 +36,7 @@ export function mount(root) {
 
 /** Subscriptions with their buttons; `show` is called after each action. */
 export function statusGrid(page, show) {
-  return grid(
+  const list = grid(
     'Subscriptions',
     [
       { name: 'Subscription', cell: ({ name }) => h('a', { class: 'key', href: hashOf('subscription', name) }, name) },
@@ -63,19 +64,21 @@ export function statusGrid(page, show) {
         name: 'Actions',
         class: 'acts',
         cell: ({ name, state }) => [
-          state === 'active' && action('Pause', name, () => send('POST', name, '/pause', `Paused ${name}.`)),
-          state === 'paused' && action('Resume', name, () => send('POST', name, '/resume', `Resumed ${name}.`)),
+          state === 'active' && action('Pause', name, () => send('POST', name, '/pause', `Paused ${name}.`, 'paused')),
+          state === 'paused' && action('Resume', name, () => send('POST', name, '/resume', `Resumed ${name}.`, 'active')),
           action('Delete …', name, () => remove(name), true),
         ],
       },
     ],
     each => each.name,
   );
+  return list;
 
-  async function send(method, name, verb, done) {
+  /** @param state the one that the action leads to; undefined for a delete */
+  async function send(method, name, verb, done, state) {
     await page.write(async () => {
       await exact(method, subscriptionPath(name) + verb);
-      return done;
+      return whileTrue(done, () => list.items.find(each => each.name === name)?.state === state);
     });
     await show();
   }

@@ -59,6 +59,7 @@ export function mount(root, { parts: [stated] }) {
       const answer = name && (await send('GET', tablePath(name), { signal }));
       const found = tree(answer ? await whole(answer, 'text', signal) : '{}');
       const sites = await get('/v1/sites?wait=1s', { signal }).catch(() => ({ items: [] }));
+      signal.throwIfAborted();
       shown?.abort();
       shown = new AbortController();
       const indexes = place.querySelector('#indexes');
