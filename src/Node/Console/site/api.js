@@ -1,7 +1,7 @@
 // The node's API. Refusals are values with a title, a detail and an outcome; nothing is guessed into another.
 
 import { plain } from './json.js';
-import { renew, shown } from './token.js';
+import { shown } from './token.js';
 
 /** An answer of 400 or more: what the node said of it. */
 export class Refusal extends Error {
@@ -19,8 +19,15 @@ export class Refusal extends Error {
 /** No answer came: the node is away, the network is, or it took too long. */
 export class NoAnswer extends Error {}
 
+let renew = null;
+
+/** Sets what handles a 401. It gets the token that was sent and the refusal, and says whether there is a new token. */
+export function whenRejected(handler) {
+  renew = handler;
+}
+
 /**
- * Sends a request.
+ * Sends a request. If its token is rejected, it waits for another one, unless it `isPoll` and comes again anyway.
  * @returns status, headers and body (a Response whose body is not read yet)
  * @throws Refusal, NoAnswer; AbortError when the signal was the caller's own
  */
@@ -28,16 +35,26 @@ export async function send(method, path, options = {}) {
   for (;;) {
     const token = shown();
     try {
-      return await sendOnce(method, path, options, token);
+      return await sendWith(token, method, path, options);
     } catch (failure) {
-      if (!(failure instanceof Refusal && failure.status === 401 && (await renew(token)))) {
+      const isRenewed = failure.status === 401 && renew(token, failure);
+      if (options.isPoll || !(await isRenewed)) {
         throw failure;
       }
     }
   }
 }
 
-async function sendOnce(method, path, { body, headers = {}, signal, patience = 15_000 }, token) {
+/** Sends a request once, with this token. */
+export async function sendWith(token, method, path, { body, headers = {}, signal, patience = 15_000 } = {}) {
+  // A browser can't send such a header, and fails as if the node were away.
+  const [stray] = token?.match(/[^ -~]/u) ?? [];
+  if (stray) {
+    const code = stray.codePointAt(0).toString(16).toUpperCase().padStart(4, '0');
+    const detail = `it contains ${stray} (U+${code}), which no token does; paste it without quotes or other text`;
+    const problem = { title: 'Invalid token', code: 'unauthenticated', detail, outcome: 'not-applied' };
+    throw new Refusal(401, problem, new Headers());
+  }
   const limit = patience ? AbortSignal.timeout(patience) : null;
   const signals = [signal, limit].filter(Boolean);
   let answer;

@@ -1,12 +1,15 @@
 // The page: which view is shown, what is said above it, and the theme.
 
 import { followAddress, query } from './address.js';
+import { barredPage, signInPage } from './barred.js';
 import { confirm } from './dialog.js';
 import { command, h, keyed, set, setText, svg } from './dom.js';
 import { hasDraft } from './drafts.js';
 import { keepFocus } from './focus.js';
 import { age, timeOfDay } from './format.js';
 import { byCause, findings } from './health.js';
+import { may } from './rights.js';
+import { attach, identify, session } from './signin.js';
 import { views } from './views.js';
 import { follow, run, state } from './watch.js';
 
@@ -14,6 +17,16 @@ const OLD_MS = 4000;
 
 const main = document.getElementById('main');
 let [leave, isFirst] = [null, true];
+
+/** The rights that the view was built for; null until the node was asked for them. */
+let builtFor = null;
+
+const isSignedOut = () => session.caller === null && session.rejection !== null;
+const rights = () => JSON.stringify([isSignedOut(), session.caller?.rights, session.caller?.without]);
+const needOf = name => views[name].needs ?? views[views[name].under].needs;
+
+/** The features whose pages the menu has listed. */
+const revealed = new Set();
 
 const menu = document.getElementById('menu');
 const opener = document.getElementById('open-menu');
@@ -37,7 +50,7 @@ function fillMenu() {
           .map(([name, view]) =>
             h(
               'a',
-              { href: `#/${name}`, 'data-view': name, hidden: Boolean(view.isUsed) },
+              { href: `#/${name}`, 'data-view': name, hidden: true },
               svg('svg', { viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: view.icon })),
               view.page.title,
             ),
@@ -55,11 +68,20 @@ function fillMenu() {
   });
 }
 
-/** Lists a feature's page once it is in use or open. It then stays, so that the menu holds still during a failure. */
+/**
+ * Lists the pages that the caller may use. A feature's page comes once it is in use or open, and then stays, so that
+ * the menu holds still during a failure. A caller who may not monitor can't tell what is in use.
+ */
 function reveal(now) {
-  for (const link of menu.querySelectorAll('a[hidden]')) {
-    link.hidden = !link.hasAttribute('aria-current') && !views[link.dataset.view].isUsed(now);
+  for (const link of menu.querySelectorAll('a')) {
+    const name = link.dataset.view;
+    if (link.hasAttribute('aria-current') || !views[name].isUsed || views[name].isUsed(now)) {
+      revealed.add(name);
+    }
+    const isAllowed = builtFor !== null && !isSignedOut() && may(needOf(name));
+    set(link, 'hidden', !isAllowed || (may('monitor') && !revealed.has(name)));
   }
+  [...menu.children].forEach(group => set(group, 'hidden', !group.querySelector('a:not([hidden])')));
 }
 
 /** A part of the address; one that somebody spoilt stands for itself. */
@@ -72,10 +94,15 @@ function decoded(part) {
 }
 
 function show() {
+  if (builtFor === null) {
+    return;
+  }
+  builtFor = rights();
   const [path] = location.hash.replace(/^#\/?/, '').split('?');
   const [name, ...parts] = path.split('/').map(decoded);
-  const known = Object.hasOwn(views, name) ? name : 'overview';
-  const { page, under = known } = views[known];
+  const known = Object.hasOwn(views, name) ? name : (Object.keys(views).find(each => may(needOf(each))) ?? 'overview');
+  const { page: wanted, under = known } = views[known];
+  const page = isSignedOut() ? signInPage : may(needOf(known)) ? wanted : barredPage(wanted.title, needOf(known));
   const choosing = document.activeElement.localName === 'select' ? document.activeElement.id : '';
   leave?.();
   unfold(false);
@@ -95,7 +122,7 @@ function show() {
 const isDirty = () => leave?.isDirty?.() || hasDraft(main);
 
 const mayLeave = () =>
-  confirm('Leave without saving?', ['What you changed here is not saved, and is lost when you leave.'], 'Leave', {
+  confirm('Leave without saving?', [leave.loses ?? 'What you changed here is not saved, and is lost when you leave.'], 'Leave', {
     danger: true,
   });
 
@@ -106,22 +133,25 @@ document.getElementById('skip').addEventListener('click', event => {
 
 /** What this page's node is, and how old what is shown is. */
 function head(now) {
-  const { survey, self, at, failure } = now;
+  const { survey, self, at, failure, refusal } = now;
   setText(document.getElementById('cluster-name'), self?.view?.name ?? 'RaftCluster');
   const where = document.getElementById('where');
   const isOld = failure !== null && at !== null && Date.now() - at.getTime() > OLD_MS;
-  document.body.classList.toggle('old', isOld || (failure !== null && at === null));
+  document.body.classList.toggle('old', isOld || (failure !== null && at === null && !refusal));
   set(where, 'data-state', failure !== null || (survey !== null && !now.leader) ? 'bad' : 'good');
-  setText(
-    where,
-    survey === null
-      ? failure
-        ? `no response: ${failure}`
-        : 'asking the node'
-      : isOld
-        ? `${survey.node} does not respond; as of ${timeOfDay(at)}, ${age(Date.now() - at.getTime())} ago`
-        : `${survey.node}, ${self?.view?.role ?? 'not a member'}${now.leader || !self?.view ? '' : ', no leader'}`,
-  );
+  const since = at && `; as of ${timeOfDay(at)}, ${age(Date.now() - at.getTime())} ago`;
+  if (refusal?.status === 401) {
+    setText(where, since ? `the token is rejected${since}` : 'not signed in');
+  } else if (refusal) {
+    setText(where, `the node responds with an error${since ?? ''}`);
+  } else if (survey === null) {
+    setText(where, failure ? `no response: ${failure}` : at ? 'the node responds' : 'asking the node');
+  } else if (isOld) {
+    setText(where, `${survey.node} does not respond${since}`);
+  } else {
+    const role = self?.view?.role ?? 'not a member';
+    setText(where, `${survey.node}, ${role}${now.leader || !self?.view ? '' : ', no leader'}`);
+  }
 }
 
 function alarms(now) {
@@ -184,5 +214,22 @@ follow(head);
 follow(alarms);
 follow(reveal);
 setInterval(() => head(state), 1000);
+attach({
+  isDirty,
+  changed() {
+    if (builtFor !== rights() && !isDirty()) {
+      show();
+    }
+  },
+  clear() {
+    leave?.();
+    leave = null;
+    main.replaceChildren();
+  },
+});
 followAddress({ show, isDirty, mayLeave });
+// The watch reports a failure. The view then offers everything, until the rights are known.
+await identify().catch(() => null);
+builtFor = rights();
+show();
 run();

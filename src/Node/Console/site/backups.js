@@ -1,10 +1,11 @@
 // What the nodes know of their backups, and a backup to take along.
 
-import { Refusal, send } from './api.js';
+import { CutOff, saveBackup } from './backup-file.js';
 import { command, field, h, keyed, notice, setText } from './dom.js';
 import { bytes, duration, moment, number } from './format.js';
-import { shown } from './token.js';
-import { head } from './parts.js';
+import { outcomeBox } from './notices.js';
+import { button, failureNotice, head } from './parts.js';
+import { may } from './rights.js';
 import { follow } from './watch.js';
 
 const COLUMNS = ['Node', 'Location', 'Newest', 'Created', 'Up to revision', 'Size', 'Next', 'Archive', 'Failure'];
@@ -22,18 +23,26 @@ function archiveLag({ archivedRevision, archiveLagSeconds, leaderlessTables }) {
 }
 
 export function mount(root) {
-  const said = h('div', { id: 'outcome', 'aria-live': 'polite' });
+  const said = outcomeBox();
   const body = h('tbody');
   const since = h('input', { id: 'since', inputmode: 'numeric', pattern: '[0-9]*', autocomplete: 'off' });
   const local = h('input', { type: 'checkbox', id: 'local' });
   const history = h('p', { class: 'hint' });
   const take = h('button', { type: 'submit', class: 'primary' }, 'Download');
+  const cancel = button('Cancel', () => running.abort(), { hidden: true });
+  const received = h('p', { id: 'received' });
+  let running = null;
   root.append(
-    head(title, 'Download a backup, and see the nodes’ scheduled backups.'),
+    head(
+      title,
+      may('admin')
+        ? 'Download a backup, and see the nodes’ scheduled backups.'
+        : 'The nodes’ scheduled backups. Only an administrator can download a backup.',
+    ),
     said,
     h(
       'section',
-      { class: 'panel' },
+      { class: 'panel', hidden: !may('admin') },
       h('h2', {}, 'Take a backup now'),
       h(
         'p',
@@ -52,8 +61,9 @@ export function mount(root) {
         },
         field('Only changes since revision', since, 'leave empty for a full backup'),
         h('label', { class: 'inline' }, local, ' Local backup: needs no leader, but may lack the newest writes'),
-        h('div', { class: 'buttons' }, take),
+        h('div', { class: 'buttons' }, take, cancel),
       ),
+      received,
       history,
       h(
         'p',
@@ -93,7 +103,14 @@ export function mount(root) {
       ),
     ),
   );
-  return follow(draw);
+  const unfollow = follow(draw);
+  const end = () => {
+    unfollow();
+    running?.abort();
+  };
+  end.isDirty = () => running !== null;
+  end.loses = 'The backup is not complete yet, and leaving cancels its download.';
+  return end;
 
   function draw({ nodes, self }) {
     keyed(
@@ -135,9 +152,6 @@ export function mount(root) {
     );
   }
 
-  /**
-   * Asked for once to see whether it is refused, and then handed to the browser, which writes it to a file as it comes.
-   */
   async function download() {
     const asked = new URLSearchParams();
     if (since.value) {
@@ -146,39 +160,42 @@ export function mount(root) {
     if (local.checked) {
       asked.set('consistency', 'local');
     }
-    const path = `/v1/snapshot${asked.size > 0 ? `?${asked}` : ''}`;
-    if (shown()) {
-      const more = [since.value && ` --since ${since.value}`, local.checked && ' --local'].filter(Boolean).join('');
-      said.replaceChildren(
-        notice(
-          '',
-          'A browser download can’t send your token. Run this command instead: ',
-          command(`raftctl backup save backup.raftbackup${more}`),
-        ),
-      );
-      return;
-    }
-    const trial = new AbortController();
-    take.disabled = true;
+    const run = `raftctl backup save FILE${since.value && ` --since ${since.value}`}${local.checked ? ' --local' : ''}`;
+    running = new AbortController();
+    [take.disabled, cancel.hidden] = [true, false];
+    said.tell();
+    setText(received, 'The node is preparing the backup.');
     try {
-      const answer = await send('GET', path, { signal: trial.signal, patience: 30_000 });
-      const name = /filename="([^"]+)"/.exec(answer.headers.get('Content-Disposition') ?? '')?.[1] ?? '';
-      trial.abort();
-      h('a', { href: path, download: name }).click();
-      said.replaceChildren(notice('good', h('strong', {}, name), ' is being downloaded by the browser.'));
-    } catch (failure) {
-      const { problem } = failure;
-      said.replaceChildren(
-        notice(
-          'bad',
-          h('p', {}, h('strong', {}, problem?.title ?? 'No response'), `: ${failure.message}`),
-          failure instanceof Refusal &&
-            problem.oldestRevision !== undefined &&
-            h('p', {}, `The oldest base revision for an incremental backup is ${number(problem.oldestRevision)}.`),
-        ),
+      const { name, size } = await saveBackup(`/v1/snapshot${asked.size > 0 ? `?${asked}` : ''}`, running.signal, count =>
+        setText(received, `Received ${bytes(count)}.`),
       );
+      said.tell(
+        notice('good', h('strong', {}, name), ` (${bytes(size)}) is complete, and is in the browser’s downloads.`),
+      );
+    } catch (failure) {
+      said.tell(running.signal.aborted ? notice('', 'Cancelled. No file was saved.') : whyNone(failure, run));
     } finally {
-      take.disabled = false;
+      running = null;
+      [take.disabled, cancel.hidden] = [false, true];
+      setText(received, '');
     }
   }
+}
+
+function whyNone(failure, run) {
+  if (failure instanceof CutOff) {
+    return notice(
+      'bad',
+      h('p', {}, h('strong', {}, 'The download was cut off'), `: ${failure.message}. No file was saved.`),
+      h('p', {}, 'Try again, or run ', command(run)),
+    );
+  }
+  if (failure.problem?.code === 'no-leader') {
+    return notice(
+      'bad',
+      h('strong', {}, 'No leader. '),
+      'This node may lack acknowledged writes. Choose “Local backup” to back it up as it is.',
+    );
+  }
+  return failureNotice(failure);
 }

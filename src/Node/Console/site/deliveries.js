@@ -1,6 +1,6 @@
 // Findings in what leaves the cluster, to other sites and to subscribers, by the rules and limits of `raftctl doctor`.
 
-import { age, duration, many } from './format.js';
+import { age, duration, many, number } from './format.js';
 import { raftctl, visible } from './shell.js';
 
 const SITE_LAG_MS = 60_000;
@@ -58,7 +58,7 @@ export function siteFindings(add, { items, unlinked, unshared = [], backlogLimit
 
 /** @param subscriptions the response to `GET /v1/subscriptions` */
 export function subscriptionFindings(add, { items }) {
-  for (const { name, state, reason, failingSeconds, lastFailure, lag, held, dead } of items) {
+  for (const { name, state, reason, failingSeconds, lastFailure, lag, held, dead, replaying } of items) {
     const found = (level, id, what, todo, verb) =>
       add(
         level,
@@ -82,7 +82,10 @@ export function subscriptionFindings(add, { items }) {
       const what = `will lose undelivered events in ${age((held.limitSeconds - held.seconds) * 1000)}.`;
       found('critical', 'hold', what, 'Let it catch up, or raise “hold” in its definition.', 'show');
     }
-    if (dead > 0) {
+    if (replaying > 0) {
+      const what = `has ${many(dead, 'dead letter')}, with ${number(replaying)} queued for delivery.`;
+      found('warning', 'dead', what, 'Each one is removed once its delivery succeeds.', 'dead');
+    } else if (dead > 0) {
       found('warning', 'dead', `has ${many(dead, 'dead letter')}.`, 'Deliver them again, or discard them.', 'dead');
     }
   }

@@ -20,7 +20,14 @@ export function quorum(nodes) {
 export function findings(state) {
   const found = [];
   const add = (level, id, what, todo, run = null) => found.push({ level, id, what, todo, run });
-  if (state.failure && !state.survey) {
+  if (state.refusal?.status === 401) {
+    const what = state.at
+      ? `Your token is rejected: ${state.failure}. The data shown is stale.`
+      : `You are not signed in: ${state.failure}.`;
+    add('critical', 'token', what, 'The node responds. Press “Sign in” to give it a token.');
+  } else if (state.refusal) {
+    add('critical', 'refused', `This page’s node responds with an error: ${state.failure}.`, 'The page keeps asking.');
+  } else if (state.failure && !state.survey) {
     add('critical', 'away', 'This page’s node does not respond.', 'Check whether its process runs; every other node has this console too.', 'raftctl status');
   } else if (state.failure) {
     add('critical', 'away', `${state.survey.node}, which this page queries, does not respond any more. The data shown is stale.`,

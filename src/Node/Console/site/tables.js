@@ -1,18 +1,20 @@
 // The tables, with their kinds and sizes.
 
-import { exact, newKey, readFreshOrLocal, tablePath, whole } from './api.js';
+import { exact, newKey, tablePath } from './api.js';
+import { readTables, scopeLinks } from './catalog.js';
 import { rowsLink } from './cells.js';
 import { confirm } from './dialog.js';
 import { h } from './dom.js';
 import { bytes, many, number, short } from './format.js';
-import { plain } from './json.js';
 import { action, badge, grid, hashOf, head, lifetime, muted, staleNotice } from './parts.js';
+import { may, ownTables, readScopes } from './rights.js';
 import { raftctl, visible } from './shell.js';
 
 export const title = 'Tables';
 
 export function mount(root) {
   const page = lifetime();
+  const verb = may('admin') ? 'Change' : 'Definition';
   const list = grid(
     'Tables',
     [
@@ -39,10 +41,10 @@ export function mount(root) {
         cell: table => [
           h(
             'a',
-            { class: 'button', href: hashOf('table', table.name), 'aria-label': `Change: ${table.name}` },
-            'Change',
+            { class: 'button', href: hashOf('table', table.name), 'aria-label': `${verb}: ${table.name}` },
+            verb,
           ),
-          !table.builtIn && action('Drop …', table.name, () => drop(table), true),
+          may('admin') && !table.builtIn && action('Drop …', table.name, () => drop(table), true),
         ],
       },
     ],
@@ -52,8 +54,9 @@ export function mount(root) {
     head(
       title,
       'Each table is replicated in its own way: with one leader, among sites, or without a leader.',
-      h('a', { class: 'button primary', href: '#/table' }, 'New table'),
+      may('admin') && h('a', { class: 'button primary', href: '#/table' }, 'New table'),
     ),
+    scopeLinks(readScopes().filter(scope => ownTables().includes(scope.table))),
     ...page.said,
     list,
   );
@@ -62,8 +65,8 @@ export function mount(root) {
 
   function show() {
     return page.read(async signal => {
-      const { answer, stale } = await readFreshOrLocal('/v1/tables', signal);
-      list.show(plain(await whole(answer, 'text', signal)).items, 'Your token has no access to any table.');
+      const { items, answer, stale } = await readTables(signal);
+      list.show(items, 'None of the tables that your token is limited to exists.');
       return stale && staleNotice(answer, stale);
     });
   }

@@ -1,11 +1,14 @@
 // The tokens of clients: who may do what, and how much. A secret is shown once, when it is made.
 
 import { absent, exact, get, newKey, pathOf } from './api.js';
+import { listTables } from './catalog.js';
 import { confirm } from './dialog.js';
 import { field, h, notice } from './dom.js';
+import { draftOf } from './drafts.js';
 import { moment } from './format.js';
 import { limitInputs, limitsOf, usagePanel } from './limits.js';
 import { action, badge, button, form, grid, head, input, lifetime, muted, named, select } from './parts.js';
+import { scopeOf } from './rights.js';
 import { raftctl, visible } from './shell.js';
 import { shown } from './token.js';
 
@@ -30,7 +33,7 @@ export function mount(root) {
     'token-role',
     Object.keys(ROLES).map(each => [each]),
     'read',
-    { onchange: () => rights.replaceChildren(ROLES[role.value]) },
+    { onchange: describeRole },
   );
   const on = h('textarea', { id: 'token-on', rows: 1, spellcheck: 'false', placeholder: 'all rows' });
   const list = grid(
@@ -106,8 +109,13 @@ export function mount(root) {
       ),
     ),
   );
+  const draft = draftOf(name.form);
   page.repeat(show, USAGE_PERIOD);
   return page.end;
+
+  function describeRole() {
+    rights.replaceChildren(ROLES[role.value]);
+  }
 
   function show() {
     return page.read(async signal => {
@@ -141,6 +149,12 @@ export function mount(root) {
       .split('\n')
       .map(line => line.trim())
       .filter(Boolean);
+    const body = JSON.stringify({
+      role: role.value,
+      ttl: ttl.value.trim() || undefined,
+      on: limits.length > 0 ? limits : undefined,
+    });
+    const saved = draft.sending();
     await page.write(async () => {
       const path = pathOf('/v1/tokens', called);
       if (
@@ -154,15 +168,19 @@ export function mount(root) {
       ) {
         return null;
       }
-      const { token } = await exact('PUT', path, {
-        body: JSON.stringify({
-          role: role.value,
-          ttl: ttl.value.trim() || undefined,
-          on: limits.length > 0 ? limits : undefined,
-        }),
-      });
-      name.form.reset();
-      return secretNotice(`This is the token ${called}.`, token);
+      const tables = (await listTables()).map(table => table.name);
+      const missing = new Set(
+        limits.map(line => scopeOf(line).table).filter(table => !table.startsWith('$') && !tables.includes(table)),
+      );
+      const { token } = await exact('PUT', path, { body });
+      saved(() => name.form.reset());
+      describeRole();
+      const made = secretNotice(`This is the token ${called}.`, token);
+      for (const table of missing) {
+        const text = `There is no table ${table} yet. For keys of kv that begin so, limit a token to kv/${table}.`;
+        made.append(h('p', {}, visible(text)));
+      }
+      return made;
     });
     page.said[0].querySelector('input')?.focus();
     await show();

@@ -1,6 +1,8 @@
 // Asks the node once a second what every member says of itself, and keeps what came for the charts.
 
 import { get } from './api.js';
+import { may } from './rights.js';
+import { identify, session } from './signin.js';
 import { shown } from './token.js';
 
 const PERIOD = 1000;
@@ -12,11 +14,15 @@ const DETAILS_PERIOD = 5000;
 /** A gap longer than this between two answers of a node is no rate of a second. */
 const LONGEST = 5000;
 
-/** What is known: `survey` is the newest, also when it is old; `failure` says why there is no newer one. */
+/**
+ * What is known: `survey` is the newest, also when it is old, and null for a token that may not monitor. `failure` says
+ * why there is no newer one, and `refusal` is set if the node itself gave that reason.
+ */
 export const state = {
   survey: null,
   at: null,
   failure: null,
+  refusal: null,
   nodes: [],
   self: null,
   leader: null,
@@ -75,26 +81,39 @@ function inTurn(question) {
 /** Asks once, now. */
 export async function look() {
   const unlessLate = inTurn('survey');
-  await get('/v1/cluster/nodes', { patience: 5000 }).then(
+  await readSurvey().then(
     survey =>
       unlessLate(() => {
-        Object.assign(state, { survey, at: new Date(), failure: null }, facts(survey));
+        Object.assign(state, { survey, at: new Date(), failure: null, refusal: null }, facts(survey ?? { nodes: [] }));
         state.samples.push(sample(state));
         state.samples.splice(0, state.samples.length - KEPT);
       }),
-    failure => unlessLate(() => Object.assign(state, { failure: failure.message })),
+    // A proxy's own error page has no code.
+    failure =>
+      unlessLate(() =>
+        Object.assign(state, { failure: failure.message, refusal: failure.problem?.code ? failure : null }),
+      ),
   );
 }
 
+/** Every valid token may ask who it is, so that tells a dead node from a rejected token, or one that has lost rights. */
+async function readSurvey() {
+  if (!may('monitor') || state.refusal || session.rejection || !session.caller) {
+    await identify();
+  }
+  return may('monitor') ? get('/v1/cluster/nodes', { patience: 5000, isPoll: true }) : null;
+}
+
 /** Asks for the rest of what `raftctl doctor` looks at. What can't be had gives no finding, as there. */
-async function lookAtDetails() {
+export async function lookAtDetails() {
   const unlessLate = inTurn('details');
   const [survey, sites, subscriptions, issuers] = await Promise.all([
-    detail('/v1/cluster/nodes?reports=true'),
+    may('monitor') ? detail('/v1/cluster/nodes?reports=true') : null,
     state.leader && detail('/v1/sites?wait=2s'),
-    state.leader && detail('/v1/subscriptions?wait=2s'),
-    state.leader && detail('/v1/issuers?wait=2s'),
-    lookAtRedundancy(),
+    state.leader && may('subscriptions') ? detail('/v1/subscriptions?wait=2s') : null,
+    state.leader && may('admin') ? detail('/v1/issuers?wait=2s') : null,
+    may('monitor') && lookAtRedundancy(),
+    shown() && identify().catch(() => null),
   ]);
   const reports = survey?.nodes.filter(node => node.report) ?? [];
   unlessLate(() => Object.assign(state, { reports, sites, subscriptions, issuers }));
@@ -110,7 +129,7 @@ export async function lookAtRedundancy() {
 async function detail(path) {
   const token = shown();
   try {
-    return rejected.get(path) === token ? null : await get(path, { patience: DETAILS_PERIOD });
+    return rejected.get(path) === token ? null : await get(path, { patience: DETAILS_PERIOD, isPoll: true });
   } catch (failure) {
     if (failure.status === 403) {
       rejected.set(path, token);
