@@ -209,7 +209,10 @@ internal sealed class StatusReport(
         }
         else
         {
-            status = new MemberStatus(configured, peer.MatchIndex(term), peer.LastContact, peer.Snapshots?.Progress)
+            // The former leader sent requests, not responses, so its last response may be much older.
+            var asLeader = member.Id == contact.LastLeader ? contact.SinceLastContact : null;
+            var heard = asLeader < peer.LastContact ? asLeader : peer.LastContact ?? asLeader;
+            status = new MemberStatus(configured, peer.MatchIndex(term), heard, peer.Snapshots?.Progress)
             {
                 DiskSpace = peer.DiskSpace,
                 HasCaughtUp = peer.HasCaughtUp(log, term),

@@ -342,7 +342,9 @@ internal sealed partial class MembershipRules(TimeSpan contactTimeout)
         {
             { IsStalled: true } => "its disk is stalled",
             { LastContact: null } => "no contact yet",
-            { Match: 0 } => "it has not replicated any log entries yet",
+            // The match index starts at 0 in each term, also for a member that has the whole log.
+            { Match: 0, HasFailed: true } => "it does not respond",
+            { Match: 0 } => "it has not acknowledged any log entries to this leader yet",
             { IsRecovering: true, Lag: var lag } => $"it is still catching up and does not vote, {lag} entries behind",
             { HasFailed: true, LastContact: { } contact } =>
                 $"it does not respond, last contact {contact.TotalMilliseconds:0} ms ago",

@@ -145,7 +145,22 @@ public sealed class MembershipRulesTests
         };
         var refused = Assert.IsType<MembershipDecision.Reject>(_rules.Decide(view, Change("promote n3")));
         Assert.Equal(MembershipRejection.LearnerBehind, refused.Reason);
-        Assert.Contains("it has not replicated any log entries yet", refused.Detail, StringComparison.Ordinal);
+        Assert.Contains("not acknowledged any log entries to this leader", refused.Detail, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Member_that_died_before_this_term_is_said_not_to_respond()
+    {
+        var view = View("n1! n2 n3l") with
+        {
+            HealthOf = id =>
+                id == "n3"
+                    ? new MemberHealth(TimeSpan.FromSeconds(23), 7, Match: 0) { HasFailed = true }
+                    : new MemberHealth(TimeSpan.Zero, 0),
+        };
+        var refused = Assert.IsType<MembershipDecision.Reject>(_rules.Decide(view, Change("promote n3")));
+        Assert.Contains("it does not respond", refused.Detail, StringComparison.Ordinal);
+        Assert.DoesNotContain("last contact", refused.Detail, StringComparison.Ordinal);
     }
 
     [Fact]
