@@ -1,16 +1,21 @@
 // The leases with the time that each has left, and what ends with one.
 
-import { absent, exact, newKey } from './api.js';
+import { exact, newKey } from './api.js';
+import { lossOf, readLease } from './attached.js';
 import { linkTo } from './cells.js';
 import { confirm } from './dialog.js';
 import { field, h } from './dom.js';
 import { timeLeft } from './expiry.js';
-import { many, short } from './format.js';
+import { short } from './format.js';
+import { whileTrue } from './notices.js';
 import { action, crumbs, form, grid, hashOf, head, input, lifetime, muted, named, pager } from './parts.js';
 import { raftctl, visible } from './shell.js';
 
 const MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-const NAMES_PERIOD = 30_000;
+
+/** The list has no keys, so each lease of a page costs a request at every refresh. */
+const PAGE = 20;
+const LISTED_LOCKS = 3;
 
 export const title = 'Leases';
 
@@ -19,13 +24,14 @@ export function mount(root, { parts: [only] }) {
   const pages = pager(show);
   const pathOf = id => `/v1/leases/${encodeURIComponent(id)}`;
   const ttl = input('lease-ttl', { required: true, placeholder: '30s' });
-  let names = new Map();
+  // The lease that a question or a notice is about, which may not be on this page: `id`, and `lease` as last read.
+  let subject = null;
   const list = grid(
     'Leases',
     [
       { name: 'Lease', cell: ({ id }) => h('a', { class: 'key', href: hashOf('leases', id) }, String(id)) },
       { name: 'Owner', class: 'wraps', cell: lease => visible(lease.owner ?? '–') },
-      ...(only ? [] : [{ name: 'Keys and locks', class: 'wraps', cell: lease => visible(lease.names) }]),
+      ...(only ? [] : [{ name: 'Keys and locks', class: 'wraps', cell: lease => visible(namesOf(lease)) }]),
       { name: 'Time to live', cell: lease => lease.ttl },
       { name: 'Left', cell: left },
       {
@@ -86,31 +92,31 @@ export function mount(root, { parts: [only] }) {
 
   function show() {
     return page.read(async signal => {
+      if (subject && subject.lease !== null) {
+        const about = subject;
+        about.lease = await readLease(about.id, signal);
+      }
       if (only) {
-        const lease = await exact('GET', pathOf(only), { signal }).catch(absent);
+        const lease = await readLease(only, signal);
         list.show(lease ? [lease] : [], 'This lease has ended, or never existed.');
         held.show([...(lease?.locks?.map(lock => ({ lock })) ?? []), ...(lease?.rows ?? [])], 'Nothing.');
         more.textContent = lease?.more ? 'It has more rows than are shown.' : '';
       } else {
-        const found = await exact('GET', `/v1/leases?limit=100${pages.at === null ? '' : `&start=${pages.at}`}`, {
+        const found = await exact('GET', `/v1/leases?limit=${PAGE}${pages.at === null ? '' : `&start=${pages.at}`}`, {
           signal,
         });
-        names = new Map(await Promise.all(found.items.map(async ({ id }) => [id, await namesOf(id, signal)])));
-        const leases = found.items.map(lease => ({ ...lease, names: names.get(lease.id).text }));
-        list.show(leases, 'There is no lease.');
-        pages.show(found.next);
+        const leases = await Promise.all(found.items.map(({ id }) => readLease(id, signal, LISTED_LOCKS)));
+        if (pages.show(found.next, found.items.length)) {
+          list.show(leases.filter(Boolean), 'There is no lease.');
+        }
       }
     });
   }
 
-  /** The list has no keys, so each lease costs a request, which is seldom repeated. */
-  async function namesOf(id, signal) {
-    if (performance.now() < names.get(id)?.until) {
-      return names.get(id);
-    }
-    const lease = await exact('GET', pathOf(id), { signal }).catch(() => null);
-    const all = [...(lease?.locks ?? []), ...(lease?.rows.map(row => `${row.table}/${row.key}`) ?? [])];
-    return { text: short(all.join(', '), 80) || '–', until: performance.now() + NAMES_PERIOD };
+  /** Says a sentence until the lease ends. */
+  function whileAlive(id, sentence) {
+    const about = (subject = { id });
+    return whileTrue(sentence, () => about !== subject || about.lease);
   }
 
   async function change(method, path, body, say) {
@@ -121,20 +127,20 @@ export function mount(root, { parts: [only] }) {
   }
 
   function grant() {
-    return change('POST', '/v1/leases', JSON.stringify({ ttl: ttl.value.trim() }), ({ id }) => `Granted lease ${id}.`);
+    const body = JSON.stringify({ ttl: ttl.value.trim() });
+    return change('POST', '/v1/leases', body, ({ id }) => whileAlive(id, `Granted lease ${id}.`));
   }
 
   function renew(id) {
-    return change('PUT', pathOf(id), undefined, () => `Renewed lease ${id}.`);
+    return change('PUT', pathOf(id), undefined, () => whileAlive(id, `Renewed lease ${id}.`));
   }
 
   async function revoke(id) {
-    const lease = await exact('GET', pathOf(id), { signal: page.signal }).catch(() => null);
-    const rows = `${lease?.more ? 'more than ' : ''}${many(lease?.rows.length, 'row')}`;
-    const what = lease ? `${rows} and ${many(lease.locks?.length ?? 0, 'lock')}` : 'its rows and locks';
+    const about = (subject = { id });
+    await show();
     if (
       !page.signal.aborted &&
-      (await confirm(`Revoke lease ${id}?`, [`This ends the lease and removes ${what}.`], 'Revoke it', {
+      (await confirm(`Revoke lease ${id}?`, () => lossOf(about.lease), 'Revoke it', {
         danger: true,
         run: raftctl('lease revoke', String(id)),
       }))
@@ -142,6 +148,16 @@ export function mount(root, { parts: [only] }) {
       await change('DELETE', pathOf(id), undefined, () => `Revoked lease ${id}.`);
     }
   }
+}
+
+function namesOf({ locks, holds, waitsFor, rows }) {
+  const names = [
+    ...holds.map(name => `holds ${name}`),
+    ...waitsFor.map(name => `waits for ${name}`),
+    ...locks.slice(LISTED_LOCKS),
+    ...rows.map(row => `${row.table}/${row.key}`),
+  ];
+  return short(names.join(', '), 80) || '–';
 }
 
 function left({ ttl, remainingMs }) {

@@ -256,13 +256,14 @@ export const refusalNotice = failure =>
 /**
  * What a page with reads and writes needs: `said` goes below the heading, `signal` into each read, and `mount` returns
  * `end`.
- * Trouble with reading is said apart from the outcome of a write, and goes when a read succeeds.
+ * Trouble with reading is said apart from the outcome of a write, and goes when a read succeeds. It is
+ * brought into view unless the read was a repeat, which must not move the page under its reader.
  */
 export function lifetime() {
   const ending = new AbortController();
   const outcome = outcomeBox();
   const trouble = h('div', { 'aria-live': 'polite' });
-  let [reading, isActing, told] = [null, false, 0];
+  let [reading, isActing, isRepeating, told] = [null, false, false, 0];
   const warn = what => {
     if (trouble.textContent !== (what?.textContent ?? '')) {
       trouble.replaceChildren(...(what ? [what] : []));
@@ -281,7 +282,7 @@ export function lifetime() {
       reading?.abort();
       const own = (reading = new AbortController());
       const signal = AbortSignal.any([ending.signal, own.signal]);
-      const toldBefore = told;
+      const [toldBefore, isAskedFor] = [told, !isRepeating];
       try {
         const remark = await work(signal);
         signal.throwIfAborted();
@@ -293,6 +294,9 @@ export function lifetime() {
       } catch (failure) {
         if (!signal.aborted) {
           warn(failureNotice(failure));
+          if (isAskedFor) {
+            trouble.scrollIntoView({ block: 'nearest' });
+          }
         }
       } finally {
         reading = reading === own ? null : reading;
@@ -304,7 +308,13 @@ export function lifetime() {
     fetch: work => act(work, failureNotice),
     /** Calls `show` now, and again and again while the tab is seen and no read is under way. */
     repeat(show, period) {
-      const timer = setInterval(() => reading === null && !document.hidden && show(), period);
+      const timer = setInterval(() => {
+        if (reading === null && !document.hidden) {
+          isRepeating = true;
+          show();
+          isRepeating = false;
+        }
+      }, period);
       ending.signal.addEventListener('abort', () => clearInterval(timer));
       show();
     },

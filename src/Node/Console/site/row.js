@@ -10,7 +10,7 @@ import { command, field, h, notice } from './dom.js';
 import { TYPED_SINCE } from './drafts.js';
 import { editor, fitting } from './editor.js';
 import { expires, expiryText } from './expiry.js';
-import { bytes, number, writtenAt } from './format.js';
+import { bytes, number, timeOfDay, writtenAt } from './format.js';
 import { historyPanel } from './history.js';
 import { objectOf, pretty, treeOrNull } from './json.js';
 import { outcomeBox } from './notices.js';
@@ -76,6 +76,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   let [base, shown, shownType, ends] = [null, '', type.value, '\n'];
   // `sent` is what the form held when the last write began. A retry sends that again, whatever was typed since.
   let [isCopied, sent] = [false, null];
+  let loading = null;
   const defined = define();
   const write = rowWriter({
     table,
@@ -250,7 +251,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
         isCopied ? ['Written', writtenAt(base.revision)] : ['Revision', number(base.revision)],
         ['Version', number(base.version)],
         ['Length', bytes(base.raw.length)],
-        ['Read from', node],
+        ['Read from', `${node}, at ${timeOfDay(new Date())}`],
         expires(base.expiry) && [
           'Expires',
           lease ? h('a', { href: hashOf('leases', lease) }, expiryText(base.expiry)) : expiryText(base.expiry),
