@@ -1,8 +1,6 @@
 // Rows as CSV, in the form of `raftctl row list --csv`, which `raftctl import` reads. CsvExport.cs gives the reasons.
 
-import { h } from './dom.js';
-import { treeOrNull } from './json.js';
-import { listPage } from './listing.js';
+import { treeOrNull, unescaped } from './json.js';
 
 // At least the text that an import would take for a number, a time, a truth value, a null or a row of totals.
 const doubtful = new RegExp(
@@ -27,31 +25,17 @@ function cellOf(column, node) {
   }
   const isPlain = node.type === 'string' && (column.type === 'string' || !treeOrNull(node.string));
   const marksText = isPlain && !column.format && (column.type === 'any' || doubtful.test(node.string));
-  return isPlain ? cell(node.string, marksText) : quoted(node.text);
+  return isPlain ? cell(node.string, marksText) : quoted(unescaped(node.text));
 }
 
-/**
- * Downloads all rows of a search.
- * @param columns undefined for a table without any
- * @param progress gets the number of rows so far
- * @returns the number of `rows`, and whether some are `stale`
- */
-export async function download(asked, columns, signal, progress) {
-  const names = columns?.map(column => column.name) ?? ['value'];
-  const keyName = name => (names.includes(name) ? keyName(`_${name}`) : name);
-  const cellsOf = ({ node }) => columns?.map(each => cellOf(each, node.members.get(each.name))) ?? [quoted(node.text)];
-  const keyOf = ({ key }) => cell(key, key === keyName('key') || (/^\p{L}/u.test(key) && doubtful.test(key)));
+/** A format of export.js. */
+export const csv = {
+  extension: 'csv',
   // Without the byte-order mark, a spreadsheet guesses another encoding.
-  const parts = [`\ufeff${[keyName('key'), ...names].map(name => cell(name))}\n`];
-  let [rows, stale, from] = [0, false, null];
-  do {
-    const page = await listPage({ ...asked, hasFolders: false, limit: 2000 }, from, signal);
-    parts.push(new Blob(page.entries.map(row => `${[keyOf(row), ...cellsOf(row)]}\n`)));
-    [rows, stale, from] = [rows + page.entries.length, stale || Boolean(page.stale), page.next];
-    progress(rows);
-  } while (from);
-  const href = URL.createObjectURL(new Blob(parts, { type: 'text/csv' }));
-  h('a', { href, download: `${asked.table}.csv` }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60_000);
-  return { rows, stale };
-}
+  header: columns => `\ufeff${columns.map(({ name }) => cell(name))}\n`,
+  line([keys, ...columns], key, nodes) {
+    const marksKey = key === keys.name || (/^\p{L}/u.test(key) && doubtful.test(key));
+    return `${[cell(key, marksKey), ...columns.map((column, at) => cellOf(column, nodes[at]))]}\n`;
+  },
+  file: parts => new Blob(parts, { type: 'text/csv' }),
+};
