@@ -184,8 +184,10 @@ export function mount(root, { parts: [stated], query }) {
         definition = await define(signal);
         asked.filters = filtersOf(asked.typed, definition.columns);
         const found = await listPage(asked, pages.at, signal);
+        if (!pages.show(found.next, found.entries.length)) {
+          return null;
+        }
         list.replaceChildren(found.entries.length === 0 ? h('div', { class: 'empty' }, nothing(found)) : sheet(found));
-        pages.show(found.next);
         if (!summary.hasChildNodes() && (found.entries.length > 0 || asked.filters.length > 0)) {
           summary.append(foundLine(page, asked, definition, AbortSignal.any([page.signal, searching.signal])));
         }
