@@ -6,6 +6,7 @@ import { rowsLink } from './cells.js';
 import { confirm } from './dialog.js';
 import { h } from './dom.js';
 import { bytes, many, number, short } from './format.js';
+import { whileTrue } from './notices.js';
 import { action, badge, grid, hashOf, head, lifetime, muted, staleNotice } from './parts.js';
 import { may, ownTables, readScopes } from './rights.js';
 import { raftctl, visible } from './shell.js';
@@ -71,15 +72,13 @@ export function mount(root) {
     });
   }
 
-  async function drop({ name, rows, revision, sites }) {
+  async function drop({ name, revision }) {
+    const current = () => list.items.find(table => table.name === name);
+    show();
     if (
       await confirm(
         `Drop the table ${name}?`,
-        [
-          `The table is deleted with ${rows === undefined ? 'all its rows' : `its ${many(rows, 'row')}`}. ` +
-            `The console can’t bring it back.`,
-          sites && `It is shared among ${sites.join(', ')}.`,
-        ],
+        () => lossOf(current()),
         'Drop the table',
         { danger: true, typed: name, run: raftctl('table drop', name) },
       )
@@ -88,11 +87,23 @@ export function mount(root) {
         await exact('DELETE', tablePath(name), {
           headers: { 'If-Match': `"${revision}"`, 'Idempotency-Key': newKey() },
         });
-        return `Dropped ${name}.`;
+        return whileTrue(`Dropped ${name}.`, () => !current());
       });
       await show();
     }
   }
+}
+
+function lossOf(table) {
+  if (!table) {
+    return ['Somebody else has dropped it meanwhile.'];
+  }
+  const { rows, sites } = table;
+  return [
+    `The table is deleted with ${rows === undefined ? 'all its rows' : `its ${many(rows, 'row')}`}. ` +
+      'The console can’t bring it back.',
+    sites && `It is shared among ${sites.join(', ')}.`,
+  ];
 }
 
 function kindOf({ leaderless, sites, conflicts }) {
