@@ -4,6 +4,7 @@
 import { get, NoAnswer, post, Refusal } from './api.js';
 import { confirm } from './dialog.js';
 import { field, h, keyed, notice, set, setText } from './dom.js';
+import { draftOf } from './drafts.js';
 import { age, entries } from './format.js';
 import { actsOf, handOver, setPriority, stopAdvice } from './member-actions.js';
 import { whileTrue } from './notices.js';
@@ -113,6 +114,7 @@ export function mount(root) {
 
   // The leader's list says what it may do with each; the watch says the rest.
   const listed = new Map();
+  const draft = draftOf(id.form);
   let isBusy = false;
   page.signal.addEventListener('abort', follow(draw));
   page.repeat(show, 2000);
@@ -180,6 +182,7 @@ export function mount(root) {
 
   async function add() {
     const member = { id: id.value.trim(), url: url.value.trim(), peer: peer.value.trim(), promote: promote.value };
+    const saved = draft.sending();
     const act = {
       title: `Add ${member.id}?`,
       yes: 'Add the member',
@@ -194,7 +197,7 @@ export function mount(root) {
       run:
         `raftctl member add ${[member.id, member.url, member.peer].map(quoted).join(' ')} --promote ` +
         `${member.promote}`,
-      does: () => post('POST', '/v1/members', member),
+      does: () => post('POST', '/v1/members', member).then(() => saved()),
       holds: () => state.nodes.some(node => node.id === member.id && node.role === 'learner'),
     };
     await perform(() => act);

@@ -4,7 +4,7 @@ import { absent, exact, get, newKey, pathOf } from './api.js';
 import { listTables } from './catalog.js';
 import { confirm } from './dialog.js';
 import { field, h, notice } from './dom.js';
-import { draftOf } from './drafts.js';
+import { draftOf, TYPED_SINCE } from './drafts.js';
 import { moment } from './format.js';
 import { limitInputs, limitsOf, usagePanel } from './limits.js';
 import { action, badge, button, form, grid, head, input, lifetime, muted, named, select } from './parts.js';
@@ -82,11 +82,13 @@ export function mount(root) {
         { class: 'buttons' },
         button('Cancel', () => {
           limitsPanel.hidden = true;
+          limitsDraft.settle();
         }),
         h('button', { type: 'submit', class: 'primary' }, 'Set limits'),
       ),
     ),
   );
+  const limitsDraft = draftOf(limitsPanel.querySelector('form'));
   let edited = null;
   root.append(
     head(title, 'Who may do what. Nodes require tokens once they have a file of administrators’ tokens.'),
@@ -127,6 +129,7 @@ export function mount(root) {
   function editLimits(called) {
     return page.write(async () => {
       rates.fill((await get(pathOf('/v1/tokens', called))).limits);
+      limitsDraft.settle();
       edited = called;
       limitsTitle.textContent = `Limits of ${visible(called)} on each node`;
       limitsPanel.hidden = false;
@@ -136,9 +139,11 @@ export function mount(root) {
 
   async function saveLimits() {
     await page.write(async () => {
+      const saved = limitsDraft.sending();
       await exact('PATCH', pathOf('/v1/tokens', edited), { body: JSON.stringify({ limits: rates.read() }) });
-      limitsPanel.hidden = true;
-      return `Set the limits of ${edited}.`;
+      saved();
+      limitsPanel.hidden = !limitsDraft.isChanged();
+      return `Set the limits of ${edited}.${limitsDraft.isChanged() ? TYPED_SINCE : ''}`;
     });
     await show();
   }
