@@ -1,18 +1,20 @@
 // The change feed, live: what each transaction did to which row.
 
+import { keepInAddress } from './address.js';
 import { NoAnswer, Refusal, send } from './api.js';
-import { linkTo } from './cells.js';
+import { scopeLinks } from './catalog.js';
 import { field, h, keyed, notice, setText } from './dom.js';
-import { many, number, short, timeOfDay } from './format.js';
-import { compact, read } from './json.js';
+import { eventItem } from './events.js';
+import { many, number } from './format.js';
+import { read } from './json.js';
+import { RECENT, recentStart } from './lookback.js';
 import { outcomeBox } from './notices.js';
-import { head } from './parts.js';
+import { button, head } from './parts.js';
+import { narrowed, readScopes } from './rights.js';
 import { visible } from './shell.js';
 
 const KEPT = 300;
 const RECHECK_MS = 2000;
-const SHOWN = 200;
-const RECENT = 100;
 
 export const title = 'Changes';
 
@@ -22,7 +24,7 @@ export function mount(root, { query }) {
     inputmode: 'numeric',
     pattern: '[0-9]*',
     value: query.get('from') ?? '',
-    placeholder: `the last ${RECENT}`,
+    placeholder: 'recent changes',
     autocomplete: 'off',
   });
   const table = h('input', {
@@ -40,7 +42,7 @@ export function mount(root, { query }) {
     spellcheck: 'false',
   });
   const kinds = ['insert', 'update', 'delete'].map(name =>
-    h('label', { class: 'inline' }, h('input', { type: 'checkbox', name, checked: true }), ` ${name}`),
+    h('label', { class: 'inline' }, h('input', { type: 'checkbox', name, checked: !query.get('hide')?.includes(name) }), ` ${name}`),
   );
   const toggle = h(
     'button',
@@ -62,6 +64,7 @@ export function mount(root, { query }) {
   const count = h('p', { class: 'muted' });
   const said = outcomeBox();
   const list = h('ol', { class: 'events', 'aria-label': 'Changes, the newest first' });
+  const earlier = button('', lookFurther, { hidden: true });
   root.append(
     head(title, 'What each transaction did to which row, as it happens.'),
     h(
@@ -73,24 +76,44 @@ export function mount(root, { query }) {
       h('fieldset', {}, h('legend', {}, 'Kinds'), kinds),
       h('div', { class: 'buttons' }, toggle, clear),
     ),
+    scopeLinks(readScopes(), scope => `#/changes?${new URLSearchParams({ table: scope.table, prefix: scope.prefix })}`),
     status,
     said,
     count,
     list,
+    h('div', { class: 'buttons' }, earlier),
   );
 
   const events = [];
   let recheck = 0;
+  // The first revision that the list covers, and the node's newest when the feed was opened.
+  let [first, newest] = [null, 0];
   let looksBack = !from.value;
   let [running, cursor, session, seen, frame] = [null, query.get('from') || null, null, 0, 0];
   [table, prefix, from, ...kinds.map(each => each.firstElementChild)].forEach(input =>
     input.addEventListener('change', restart),
   );
+  narrow();
   resume();
   return pause;
 
+  /** A limited token must name its rows. */
+  function narrow() {
+    table.value ||= readScopes()[0]?.table ?? '';
+    prefix.value = narrowed(table.value, prefix.value);
+  }
+
+  function lookFurther() {
+    from.value = Math.max(1, first - Math.max(RECENT, newest - first));
+    restart();
+  }
+
   /** Other rows are meant: what was shown is no part of it. */
   function restart() {
+    narrow();
+    first = null;
+    const hide = kinds.map(each => each.firstElementChild).flatMap(box => (box.checked ? [] : box.name));
+    keepInAddress({ table: table.value, prefix: prefix.value, from: from.value, hide: hide.join(',') });
     [cursor, session, looksBack, seen] = [from.value || null, null, !from.value, 0];
     events.splice(0);
     render();
@@ -156,6 +179,7 @@ export function mount(root, { query }) {
     const goOn = next => () => {
       [cursor, session, looksBack] = [next, null, false];
       from.value = next ?? '';
+      first = null;
       resume();
     };
     said.tell(
@@ -194,15 +218,18 @@ export function mount(root, { query }) {
     });
     if (looksBack && cursor === null) {
       // Only a response tells the newest revision.
-      cursor = String(Math.max(1, Number(answer.headers.get('Raft-Revision')) + 1 - RECENT));
       await answer.body.cancel();
+      cursor = String(await recentStart(asked, Number(answer.headers.get('Raft-Revision')), signal));
       await stream(signal, alive);
       return;
     }
     looksBack = false;
     noteAbsence(asked.get('table'), answer, signal);
     session ??= answer.headers.get('Raft-Session');
-    cursor ??= String(Number(answer.headers.get('Raft-Revision')) + 1);
+    newest = Number(answer.headers.get('Raft-Revision'));
+    cursor ??= String(newest + 1);
+    first ??= Number(cursor);
+    render();
     tell(`Following ${answer.headers.get('Raft-Node')}`);
     const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
     let rest = '';
@@ -216,7 +243,10 @@ export function mount(root, { query }) {
       alive();
       const lines = (rest + value).split('\n');
       rest = lines.pop();
-      lines.filter(Boolean).forEach(take);
+      for (const line of lines.filter(Boolean)) {
+        take(line);
+        signal.throwIfAborted();
+      }
       tell(`Following ${answer.headers.get('Raft-Node')}`);
     }
   }
@@ -256,6 +286,11 @@ export function mount(root, { query }) {
       events.unshift({ ...event, id: ++seen });
       events.splice(KEPT);
       frame ||= requestAnimationFrame(render);
+      // Whoever names a revision wants to read on from there, and later transactions would push those off the list.
+      if (from.value && !isRows && event.revision < newest && seen % KEPT === 0) {
+        pause();
+        said.tell(notice('', `The list holds ${number(KEPT)} transactions. Resume shows those that follow.`));
+      }
     }
   }
 
@@ -267,59 +302,8 @@ export function mount(root, { query }) {
         ? 'No changes yet.'
         : `${many(events.length, 'transaction')} shown, of ${number(seen)} received. The newest is first.`,
     );
-    keyed(list, events, event => event.id, makeEvent);
+    keyed(list, events, event => event.id, eventItem);
+    earlier.hidden = !(first > 1);
+    setText(earlier, `Look before revision ${number(first)}`);
   }
-}
-
-function makeEvent(event) {
-  const changes = event.changes.slice(0, 20);
-  return h(
-    'li',
-    {},
-    h(
-      'div',
-      { class: 'when' },
-      h('strong', {}, `revision ${number(event.revision)}`),
-      event.at && h('time', { datetime: event.at }, timeOfDay(new Date(event.at))),
-      event.term && h('span', { class: 'muted' }, `term ${number(event.term)}`),
-    ),
-    h(
-      'ul',
-      {},
-      changes.map(change =>
-        h(
-          'li',
-          {},
-          h('span', { class: `op ${change.op}` }, change.expired ? 'expire' : change.op),
-          ' ',
-          h('span', { class: 'muted' }, `${change.table} / `),
-          change.table.startsWith('$')
-            ? h('span', { class: 'key' }, visible(change.key))
-            : linkTo(change.table, change),
-          h(
-            'div',
-            { class: 'difference' },
-            sideOf('before', change.table, change.before),
-            sideOf('after', change.table, change.after),
-          ),
-        ),
-      ),
-      event.changes.length > changes.length &&
-        h('li', { class: 'muted' }, `and ${many(event.changes.length - changes.length, 'change')} more`),
-    ),
-  );
-}
-
-/** The rows of kv are values; those of tables are what they are. */
-function sideOf(name, table, row) {
-  if (row === undefined || row === null) {
-    return null;
-  }
-  const text = table !== 'kv' ? compact(row) : (row.value ?? `${row.value64} (base64)`);
-  return h(
-    'div',
-    { class: name },
-    h('span', { class: 'muted' }, `${name} `),
-    h('code', {}, visible(short(text, SHOWN))),
-  );
 }

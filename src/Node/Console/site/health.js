@@ -19,7 +19,9 @@ export function quorum(nodes) {
 /** The findings, the worst first: level ('critical', 'warning'), what is so, what to do, and a command or null. */
 export function findings(state) {
   const found = [];
-  const add = (level, id, what, todo, run = null) => found.push({ level, id, what, todo, run });
+  // A finding may end with the node's own words, which have no full stop.
+  const add = (level, id, what, todo, run = null) =>
+    found.push({ level, id, what: what.replace(/(?<![.!?])$/, '.'), todo, run });
   if (state.refusal?.status === 401) {
     const what = state.at
       ? `Your token is rejected: ${state.failure}. The data shown is stale.`

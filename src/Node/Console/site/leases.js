@@ -9,6 +9,7 @@ import { timeLeft } from './expiry.js';
 import { short } from './format.js';
 import { whileTrue } from './notices.js';
 import { action, crumbs, form, grid, hashOf, head, input, lifetime, muted, named, pager } from './parts.js';
+import { isLimited, may } from './rights.js';
 import { raftctl, visible } from './shell.js';
 
 const MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
@@ -16,6 +17,9 @@ const MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 /** The list has no keys, so each lease of a page costs a request at every refresh. */
 const PAGE = 20;
 const LISTED_LOCKS = 3;
+
+/** The node lists ids in the order of their text, so this many are read and sorted at a time. */
+const BATCH = 1000;
 
 export const title = 'Leases';
 
@@ -37,10 +41,11 @@ export function mount(root, { parts: [only] }) {
       {
         name: 'Actions',
         class: 'acts',
-        cell: ({ id }) => [
-          action('Renew', `lease ${id}`, () => renew(id)),
-          action('Revoke …', `lease ${id}`, () => revoke(id), true),
-        ],
+        cell: ({ id }) =>
+          may('write') && [
+            action('Renew', `lease ${id}`, () => renew(id)),
+            action('Revoke …', `lease ${id}`, () => revoke(id), true),
+          ],
       },
     ],
     lease => lease.id,
@@ -51,9 +56,9 @@ export function mount(root, { parts: [only] }) {
       {
         name: 'Name',
         class: 'wraps',
-        cell: each => (each.lock === undefined ? linkTo(each.table, each) : named(each.lock)),
+        cell: each => (each.lock === undefined ? linkTo(each.table, each) : lockLink(each.lock)),
       },
-      { name: 'Kind', cell: each => (each.lock === undefined ? `row of ${each.table}` : 'lock') },
+      { name: 'Kind', cell: each => (each.lock === undefined ? `row of ${each.table}` : each.kind) },
     ],
     each => JSON.stringify(each),
   );
@@ -76,7 +81,7 @@ export function mount(root, { parts: [only] }) {
       pages.element,
       h(
         'section',
-        { class: 'panel' },
+        { class: 'panel', hidden: !may('write') },
         h('h2', {}, 'Grant a lease'),
         form(
           'controls even',
@@ -99,14 +104,19 @@ export function mount(root, { parts: [only] }) {
       if (only) {
         const lease = await readLease(only, signal);
         list.show(lease ? [lease] : [], 'This lease has ended, or never existed.');
-        held.show([...(lease?.locks?.map(lock => ({ lock })) ?? []), ...(lease?.rows ?? [])], 'Nothing.');
+        const locks = (names = [], kind) => names.map(lock => ({ lock, kind }));
+        const waits = locks(lease?.waitsFor, 'place in a lock’s queue');
+        held.show([...locks(lease?.holds, 'lock'), ...waits, ...(lease?.rows ?? [])], 'Nothing.');
         more.textContent = lease?.more ? 'It has more rows than are shown.' : '';
+      } else if (isLimited()) {
+        list.show(
+          subject?.lease ? [subject.lease] : [],
+          'A limited token can’t list leases. Open a lease from one of its rows or locks.',
+        );
       } else {
-        const found = await exact('GET', `/v1/leases?limit=${PAGE}${pages.at === null ? '' : `&start=${pages.at}`}`, {
-          signal,
-        });
-        const leases = await Promise.all(found.items.map(({ id }) => readLease(id, signal, LISTED_LOCKS)));
-        if (pages.show(found.next, found.items.length)) {
+        const { ids, next } = await idsFrom(pages.at, signal);
+        const leases = await Promise.all(ids.map(id => readLease(id, signal, LISTED_LOCKS)));
+        if (pages.show(next, ids.length)) {
           list.show(leases.filter(Boolean), 'There is no lease.');
         }
       }
@@ -149,6 +159,20 @@ export function mount(root, { parts: [only] }) {
     }
   }
 }
+
+/** A page of ids. It begins at the id `from` of the batch that begins at `start`; null is the first page. */
+async function idsFrom(at, signal) {
+  const { start, from = 0n } = at ?? {};
+  const found = await exact('GET', `/v1/leases?limit=${BATCH}${start ? `&start=${start}` : ''}`, { signal });
+  const ids = found.items
+    .map(({ id }) => BigInt(id))
+    .filter(id => id >= from)
+    .sort((a, b) => Number(a - b));
+  const next = ids.length > PAGE ? { start, from: ids[PAGE] } : found.next && { start: found.next };
+  return { ids: ids.slice(0, PAGE).map(String), next };
+}
+
+const lockLink = name => h('a', { href: hashOf('lock', name) }, named(name));
 
 function namesOf({ locks, holds, waitsFor, rows }) {
   const names = [

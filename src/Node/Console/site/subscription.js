@@ -1,18 +1,22 @@
 // One subscription: its definition, its dead letters, and a replay.
 
 import { absent, exact, refusal, send, whole } from './api.js';
-import { linkTo } from './cells.js';
 import { confirm } from './dialog.js';
 import { field, h, notice, set } from './dom.js';
 import { editor } from './editor.js';
-import { moment, number } from './format.js';
 import { pretty, tree } from './json.js';
-import { button, crumbs, form, grid, head, input, lifetime, pager } from './parts.js';
+import { deadLetters } from './letters.js';
+import { button, crumbs, form, head, input, lifetime } from './parts.js';
+import { mayManage, readScopes } from './rights.js';
 import { visible } from './shell.js';
 import { statusGrid, subscriptionPath } from './subscriptions.js';
 import { secretNotice } from './tokens.js';
 
-const EXAMPLE = '{"table":"kv","on":["insert","update","delete"]}';
+/** A new definition, for rows that the caller may read. */
+function example() {
+  const { table = 'kv', prefix } = readScopes()[0] ?? {};
+  return JSON.stringify({ table, prefix: prefix || undefined, on: ['insert', 'update', 'delete'] });
+}
 
 export const title = 'Subscription';
 
@@ -22,29 +26,19 @@ export function mount(root, { parts: [stated] }) {
   const called = input('subscription-name', { required: true });
   const from = input('replay-from', { required: true, pattern: '\\s*([0-9]+|now)\\s*' });
   const code = editor('definition', 'Definition, as JSON');
-  const [status, pages] = [statusGrid(page, show), pager(show)];
-  const dead = grid(
-    'Dead letters',
-    [
-      { name: 'Row', class: 'wraps', cell: ({ id, event }) => (event?.table ? linkTo(event.table, event) : id) },
-      {
-        name: 'Change',
-        cell: ({ event }) =>
-          event?.op ? `${event.expired ? 'expire' : event.op}, revision ${number(event.revision)}` : '–',
-      },
-      { name: 'Why', class: 'wraps', cell: each => visible(each.why ?? '–') },
-      { name: 'Given up', cell: each => moment(each.at) },
-      { name: 'Attempts', class: 'number', cell: each => number(each.attempts) },
-    ],
-    each => each.id,
-  );
-  const deadActs = h(
-    'div',
-    { class: 'buttons', hidden: true },
-    button('Deliver them again', () =>
-      change('POST', '/replay', '{"dead":true}', 'The dead letters are delivered again.'),
+  const status = statusGrid(page, show);
+  const letters = name && deadLetters(name, page, show);
+  const submit = h('button', { type: 'submit', class: 'primary' }, name ? 'Save the definition' : 'Create');
+  const replayPanel = h(
+    'section',
+    { class: 'panel' },
+    h('h2', {}, 'Replay'),
+    form(
+      'controls even',
+      replay,
+      field('From revision', from, '0 sends every row; “now” skips all pending events'),
+      h('div', { class: 'buttons' }, h('button', { type: 'submit' }, 'Replay …')),
     ),
-    button('Discard them …', discard, { class: 'danger' }),
   );
   const sheet = form(
     'editor panel',
@@ -57,11 +51,7 @@ export function mount(root, { parts: [stated] }) {
       'Workers take the events, unless it has "push": { "url": … }. ',
       name && 'The value of a header is hidden, and shows as null. Saving keeps it, unless you remove or replace it.',
     ),
-    h(
-      'div',
-      { class: 'buttons' },
-      h('button', { type: 'submit', class: 'primary' }, name ? 'Save the definition' : 'Create'),
-    ),
+    h('div', { class: 'buttons' }, submit),
   );
   root.append(
     crumbs(['Subscriptions', '#/subscriptions']),
@@ -70,26 +60,9 @@ export function mount(root, { parts: [stated] }) {
   );
 
   // The definition that the editor is based on.
-  let base = name ? null : EXAMPLE;
+  let base = name ? null : example();
   if (name) {
-    root.append(
-      status,
-      h('div', { class: 'below' }, h('h2', {}, 'Dead letters'), deadActs),
-      dead,
-      pages.element,
-      sheet,
-      h(
-        'section',
-        { class: 'panel' },
-        h('h2', {}, 'Replay'),
-        form(
-          'controls even',
-          replay,
-          field('From revision', from, '0 sends every row; “now” skips all pending events'),
-          h('div', { class: 'buttons' }, h('button', { type: 'submit' }, 'Replay …')),
-        ),
-      ),
-    );
+    root.append(status, ...letters.elements, sheet, replayPanel);
     page.repeat(show, 2000);
   } else {
     root.append(sheet);
@@ -107,14 +80,9 @@ export function mount(root, { parts: [stated] }) {
     return page.read(async signal => {
       const found = await exact('GET', subscriptionPath(name), { signal }).catch(absent);
       status.show(found ? [found] : [], 'There is no such subscription.');
-      const after = pages.at === null ? '' : `&after=${encodeURIComponent(pages.at)}`;
-      const letters =
-        found?.dead > 0
-          ? await exact('GET', `${subscriptionPath(name)}/dead?limit=20${after}`, { signal })
-          : { items: [] };
-      dead.show(letters.items, 'There are no dead letters.');
-      pages.show(letters.next);
-      set(deadActs, 'hidden', !(found?.dead > 0));
+      code.area.readOnly = found !== null && !mayManage(found);
+      [submit, replayPanel].forEach(each => set(each, 'hidden', code.area.readOnly));
+      await letters.load(found, signal);
       if (found && base === null) {
         base = await definitionOf(name, signal);
         code.set(pretty(base ?? ''));
@@ -157,25 +125,6 @@ export function mount(root, { parts: [stated] }) {
     }
   }
 
-  async function change(method, verb, body, done) {
-    await page.write(async () => {
-      await exact(method, subscriptionPath(name) + verb, { body });
-      return done;
-    });
-    pages.reset();
-    await show();
-  }
-
-  async function discard() {
-    if (
-      await confirm(`Discard the dead letters of ${name}?`, ['These events are never delivered.'], 'Discard them', {
-        danger: true,
-      })
-    ) {
-      await change('DELETE', '/dead', undefined, 'Discarded the dead letters.');
-    }
-  }
-
   async function replay() {
     const start = from.value.trim();
     const where = start === 'now' ? 'now on' : `revision ${start}`;
@@ -187,12 +136,12 @@ export function mount(root, { parts: [stated] }) {
         { danger: true },
       )
     ) {
-      await change(
-        'POST',
-        '/replay',
-        `{"from":${start === 'now' ? '"now"' : BigInt(start)}}`,
-        `${name} continues from ${where}.`,
-      );
+      await page.write(async () => {
+        const body = `{"from":${start === 'now' ? '"now"' : BigInt(start)}}`;
+        await exact('POST', `${subscriptionPath(name)}/replay`, { body });
+        return `${name} continues from ${where}.`;
+      });
+      await show();
     }
   }
 }

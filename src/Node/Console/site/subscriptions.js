@@ -6,6 +6,7 @@ import { h } from './dom.js';
 import { age, many, number } from './format.js';
 import { whileTrue } from './notices.js';
 import { action, badge, grid, hashOf, head, lifetime, muted, named } from './parts.js';
+import { may, mayManage } from './rights.js';
 import { raftctl, visible } from './shell.js';
 
 export const title = 'Subscriptions';
@@ -18,7 +19,8 @@ export function mount(root) {
   root.append(
     head(
       title,
-      'Each one delivers changes to workers or to a webhook, and tracks its progress.',
+      'Each one delivers changes to workers or to a webhook, and tracks its progress.' +
+        (may('admin') ? '' : ' Your token sees only those whose rows it may read, and no webhooks.'),
       h('a', { class: 'button primary', href: '#/subscription' }, 'New subscription'),
     ),
     ...page.said,
@@ -29,7 +31,10 @@ export function mount(root) {
 
   function show() {
     return page.read(async signal =>
-      list.show((await exact('GET', '/v1/subscriptions', { signal })).items, 'There is no subscription yet.'),
+      list.show(
+        (await exact('GET', '/v1/subscriptions', { signal })).items,
+        may('admin') ? 'There is no subscription yet.' : 'There is no subscription that your token may see.',
+      ),
     );
   }
 }
@@ -59,20 +64,24 @@ export function statusGrid(page, show) {
           lag.revisions > 0 ? `${many(lag.revisions, 'revision')}, ${age(lag.seconds * 1000)}` : muted('no'),
       },
       { name: 'Retrying', class: 'number', cell: each => number(each.retrying) },
-      { name: 'Dead', class: 'number', cell: each => number(each.dead) },
       {
-        name: 'Actions',
-        class: 'acts',
-        cell: ({ name, state }) => [
-          state === 'active' && action('Pause', name, () => send('POST', name, '/pause', `Paused ${name}.`, 'paused')),
-          state === 'paused' && action('Resume', name, () => send('POST', name, '/resume', `Resumed ${name}.`, 'active')),
-          action('Delete …', name, () => remove(name), true),
-        ],
+        name: 'Dead',
+        class: 'number',
+        cell: ({ dead, replaying }) => [number(dead), replaying > 0 && muted(`, ${number(replaying)} queued`)],
       },
+      { name: 'Actions', class: 'acts', cell: each => mayManage(each) && actionsOf(each) },
     ],
     each => each.name,
   );
   return list;
+
+  function actionsOf({ name, state }) {
+    return [
+      state === 'active' && action('Pause', name, () => send('POST', name, '/pause', `Paused ${name}.`, 'paused')),
+      state === 'paused' && action('Resume', name, () => send('POST', name, '/resume', `Resumed ${name}.`, 'active')),
+      action('Delete …', name, () => remove(name), true),
+    ];
+  }
 
   /** @param state the one that the action leads to; undefined for a delete */
   async function send(method, name, verb, done, state) {

@@ -8,6 +8,7 @@ import * as changes from './changes.js';
 import * as conflicts from './conflicts.js';
 import * as issuers from './issuers.js';
 import * as leases from './leases.js';
+import * as lock from './lock.js';
 import * as locks from './locks.js';
 import * as log from './log.js';
 import * as members from './members.js';
@@ -53,6 +54,7 @@ export const views = {
   },
   subscription: { page: subscription, under: 'subscriptions' },
   locks: { page: locks, needs: 'locks', group: 'Coordination', icon: 'M5 11h14v9H5zM8 11V8a4 4 0 0 1 8 0v3' },
+  lock: { page: lock, under: 'locks' },
   leases: { page: leases, needs: 'leases', group: 'Coordination', icon: 'M12 5a8 8 0 1 0 .01 0M12 9v4l3 2M9 2h6' },
   members: { page: members, needs: 'monitor', group: 'Cluster', icon: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.01M8 17h.01' },
   sites: {
