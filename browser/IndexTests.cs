@@ -82,6 +82,21 @@ public sealed class IndexTests
         stage.NothingIsWrong();
     }
 
+    [Theory]
+    [InlineData("land:eq:AR founded:gte:2027", "gte")]
+    [InlineData("land:eq:AR and founded:ge:2027-03-01T00:00:00Z", "and")]
+    public async Task Mistyped_second_filter_is_an_error_and_not_an_empty_result(string typed, string cause)
+    {
+        await using var stage = await OpenTownsAsync();
+        await stage.ShowAsync(stage.Leader, "rows/towns");
+        await stage.Page.GetByLabel("Where").FillAsync(typed);
+        await stage.PressAsync("Search");
+
+        await Expect(stage.Page.Locator("main .notice.bad")).ToContainTextAsync(cause);
+        await Expect(stage.Page.Locator("#rows")).ToHaveTextAsync("Try again");
+        stage.NothingIsWrong();
+    }
+
     [Fact]
     public async Task Export_is_what_raftctl_prints()
     {

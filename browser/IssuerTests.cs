@@ -27,6 +27,7 @@ public sealed class IssuerTests
         await Expect(page.Locator("tbody")).ToContainTextAsync("notes/{sub}/");
 
         await stage.PressAsync("Edit: shop");
+        await Expect(page.Locator("#issuer-name")).ToHaveValueAsync("shop");
         await definition.FillAsync(
             (await definition.InputValueAsync()).Replace("notes/", "tasks/", StringComparison.Ordinal)
         );
