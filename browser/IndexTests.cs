@@ -84,7 +84,7 @@ public sealed class IndexTests
 
     [Theory]
     [InlineData("land:eq:AR founded:gte:2027", "gte")]
-    [InlineData("land:eq:AR and founded:ge:2027-03-01T00:00:00Z", "and")]
+    [InlineData("land:eq:AR and founded:ge:2027-03-01T00:00:00Z", "'and'")]
     public async Task Mistyped_second_filter_is_an_error_and_not_an_empty_result(string typed, string cause)
     {
         await using var stage = await OpenTownsAsync();

@@ -179,6 +179,7 @@ export function mount(root, { query }) {
     const goOn = next => () => {
       [cursor, session, looksBack] = [next, null, false];
       from.value = next ?? '';
+      keepInAddress({ from: next });
       first = null;
       resume();
     };

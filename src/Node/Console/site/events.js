@@ -2,7 +2,7 @@
 
 import { linkTo } from './cells.js';
 import { h, set, setText } from './dom.js';
-import { many, number, short, timeOfDay } from './format.js';
+import { many, moment, number, short } from './format.js';
 import { compact } from './json.js';
 import { button, muted, named } from './parts.js';
 import { visible } from './shell.js';
@@ -24,7 +24,7 @@ export function eventItem({ revision, at, term, changes }) {
       'div',
       { class: 'when' },
       h('strong', {}, `revision ${number(revision)}`),
-      at && h('time', { datetime: at }, timeOfDay(new Date(at))),
+      at && h('time', { datetime: at }, moment(at)),
       term && muted(`term ${number(term)}`),
     ),
     list,
