@@ -1,13 +1,16 @@
 // The identity providers whose JWTs the cluster accepts, and the state of their keys.
 
-import { absent, exact, newKey, pathOf } from './api.js';
+import { absent, exact, newKey, pathOf, send, whole } from './api.js';
 import { confirm } from './dialog.js';
 import { field, h } from './dom.js';
+import { draftOf, TYPED_SINCE } from './drafts.js';
+import { objectOf, pretty, tree } from './json.js';
 import { whileTrue } from './notices.js';
 import { action, badge, form, grid, head, input, lifetime, muted, named } from './parts.js';
 import { raftctl, visible } from './shell.js';
 
 const ROOT = '/v1/issuers';
+const READ_ONLY = ['name', 'keyIds', 'error', 'disabled', 'revision'];
 const EXAMPLE = `{
   "issuer": "the iss of its JWTs",
   "audience": "raft",
@@ -45,7 +48,7 @@ export function mount(root) {
         name: 'Actions',
         class: 'acts',
         cell: issuer => [
-          action('Edit', issuer.name, () => edit(issuer)),
+          action('Edit', issuer.name, () => edit(issuer.name)),
           !issuer.keys && action('Fetch keys', issuer.name, () => refresh(issuer.name)),
           action('Delete …', issuer.name, () => remove(issuer.name), true),
         ],
@@ -70,6 +73,7 @@ export function mount(root) {
       ),
     ),
   );
+  const draft = draftOf(name.form);
   page.repeat(show, 5000);
   return page.end;
 
@@ -80,17 +84,28 @@ export function mount(root) {
     });
   }
 
-  function edit({ name: called, keyIds, error, disabled, revision, ...specified }) {
-    edited = { called, revision };
-    name.value = called;
-    definition.value = JSON.stringify(specified, null, 2);
-    definition.focus();
+  function edit(called) {
+    return page.fetch(async () => {
+      const { members } = tree(await whole(await send('GET', pathOf(ROOT, called)), 'text'));
+      if (
+        draft.isChanged() &&
+        !(await confirm('Drop your changes?', [`The form then shows ${called}.`], 'Drop them', { danger: true }))
+      ) {
+        return;
+      }
+      const specified = [...members].filter(([member]) => !READ_ONLY.includes(member));
+      edited = { called, revision: members.get('revision').text };
+      name.value = called;
+      definition.value = pretty(objectOf(specified.map(([member, node]) => [member, node.text])));
+      draft.settle();
+      definition.focus();
+    });
   }
 
   async function define() {
     const called = name.value.trim();
-    const path = pathOf(ROOT, called);
     await page.write(async () => {
+      const [path, body, saved] = [pathOf(ROOT, called), definition.value, draft.sending()];
       if (
         (await exact('GET', path).catch(absent)) &&
         !(await confirm(`Replace the issuer ${called}?`, ['The new rules apply to its users at once.'], 'Replace it'))
@@ -98,12 +113,16 @@ export function mount(root) {
         return null;
       }
       const headers = edited?.called === called ? { 'If-Match': `"${edited.revision}"` } : {};
-      const { error } = await exact('PUT', path, { body: definition.value, headers });
-      edited = null;
-      name.form.reset();
+      const { error, revision } = await exact('PUT', path, { body, headers });
+      edited = { called, revision };
+      saved(() => {
+        edited = null;
+        name.form.reset();
+      });
+      const since = draft.isChanged() ? TYPED_SINCE : '';
       return error
-        ? whileTrue(`Defined ${called}, but: ${error}.`, () => issuerOf(called)?.error)
-        : whileTrue(`Defined ${called}.`, () => issuerOf(called));
+        ? whileTrue(`Defined ${called}, but: ${error}.${since}`, () => issuerOf(called)?.error)
+        : whileTrue(`Defined ${called}.${since}`, () => issuerOf(called));
     });
     await show();
   }

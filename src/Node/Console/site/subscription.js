@@ -3,6 +3,7 @@
 import { absent, exact, refusal, send, whole } from './api.js';
 import { confirm } from './dialog.js';
 import { field, h, notice, set } from './dom.js';
+import { draftOf, TYPED_SINCE } from './drafts.js';
 import { editor } from './editor.js';
 import { pretty, tree } from './json.js';
 import { deadLetters } from './letters.js';
@@ -59,16 +60,16 @@ export function mount(root, { parts: [stated] }) {
     ...page.said,
   );
 
-  // The definition that the editor is based on.
-  let base = name ? null : example();
+  // The subscription and the definition that the next save replaces.
+  let [stored, base] = [name, null];
   if (name) {
     root.append(status, ...letters.elements, sheet, replayPanel);
     page.repeat(show, 2000);
   } else {
     root.append(sheet);
-    code.set(pretty(base));
+    code.set(pretty(example()));
   }
-  page.end.isDirty = () => base !== null && code.area.value !== pretty(base);
+  const draft = draftOf(sheet);
   return page.end;
 
   async function definitionOf(subscription, signal) {
@@ -84,8 +85,12 @@ export function mount(root, { parts: [stated] }) {
       [submit, replayPanel].forEach(each => set(each, 'hidden', code.area.readOnly));
       await letters.load(found, signal);
       if (found && base === null) {
-        base = await definitionOf(name, signal);
-        code.set(pretty(base ?? ''));
+        const definition = await definitionOf(name, signal);
+        if (!draft.isChanged()) {
+          base = definition;
+          code.set(pretty(base ?? ''));
+          draft.settle();
+        }
       }
     });
   }
@@ -96,11 +101,12 @@ export function mount(root, { parts: [stated] }) {
       return;
     }
     await page.write(async () => {
+      const [body, saved] = [code.area.value, draft.sending()];
       const now = await definitionOf(subscription);
-      if (!name && now !== null) {
+      if (subscription !== stored && now !== null) {
         throw refusal('The name is taken', `there is a subscription ${subscription} already`);
       }
-      if (name && now !== base) {
+      if (subscription === stored && now !== base) {
         return notice(
           'bad',
           h('p', {}, h('strong', {}, 'Changed meanwhile. '), 'Your changes were not saved.'),
@@ -108,16 +114,18 @@ export function mount(root, { parts: [stated] }) {
             'div',
             { class: 'buttons' },
             button('Take theirs, drop mine', () => {
-              base = null;
+              base = now;
+              code.set(pretty(base ?? ''));
+              draft.settle();
               page.tell();
-              show();
             }),
           ),
         );
       }
-      const { secret } = await exact('PUT', subscriptionPath(subscription), { body: code.area.value });
-      base = null;
-      const done = `${name ? 'Saved' : 'Created'} ${subscription}.`;
+      const { secret } = await exact('PUT', subscriptionPath(subscription), { body });
+      [stored, base] = [subscription, await definitionOf(subscription).catch(() => null)];
+      saved(() => name && base && code.set(pretty(base)));
+      const done = `${now ? 'Saved' : 'Created'} ${subscription}.${draft.isChanged() ? TYPED_SINCE : ''}`;
       return secret ? secretNotice(`${done} This secret signs its webhooks.`, secret) : done;
     });
     if (name) {
