@@ -122,9 +122,12 @@ function show() {
 const isDirty = () => leave?.isDirty?.() || hasDraft(main);
 
 const mayLeave = () =>
-  confirm('Leave without saving?', [leave.loses ?? 'What you changed here is not saved, and is lost when you leave.'], 'Leave', {
-    danger: true,
-  });
+  confirm(
+    'Leave without saving?',
+    [leave.loses ?? 'What you changed here is not saved, and is lost when you leave.'],
+    'Leave',
+    { danger: true },
+  );
 
 document.getElementById('skip').addEventListener('click', event => {
   event.preventDefault();

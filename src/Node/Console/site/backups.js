@@ -166,7 +166,8 @@ export function mount(root) {
     said.tell();
     setText(received, 'The node is preparing the backup.');
     try {
-      const { name, size } = await saveBackup(`/v1/snapshot${asked.size > 0 ? `?${asked}` : ''}`, running.signal, count =>
+      const path = `/v1/snapshot${asked.size > 0 ? `?${asked}` : ''}`;
+      const { name, size } = await saveBackup(path, running.signal, count =>
         setText(received, `Received ${bytes(count)}.`),
       );
       said.tell(

@@ -41,8 +41,9 @@ export function mount(root, { query }) {
     autocomplete: 'off',
     spellcheck: 'false',
   });
+  const hidden = query.get('hide')?.split(',') ?? [];
   const kinds = ['insert', 'update', 'delete'].map(name =>
-    h('label', { class: 'inline' }, h('input', { type: 'checkbox', name, checked: !query.get('hide')?.includes(name) }), ` ${name}`),
+    h('label', { class: 'inline' }, h('input', { type: 'checkbox', name, checked: !hidden.includes(name) }), ` ${name}`),
   );
   const toggle = h(
     'button',

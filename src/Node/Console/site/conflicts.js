@@ -1,6 +1,7 @@
 // Rows whose writers did not know of each other: their versions side by side, to choose one or to merge them by hand.
 
 import { absent, exact, get, MAY_REPEAT, newKey, rowPath, send, whole } from './api.js';
+import { listTables, scopeLinks } from './catalog.js';
 import { linkOf } from './cells.js';
 import { confirm } from './dialog.js';
 import { field, h, notice } from './dom.js';
@@ -10,10 +11,13 @@ import { instant } from './format.js';
 import { objectOf, oneLine, tree } from './json.js';
 import { mergeForm, versionCards } from './merge.js';
 import { badge, button, hashOf, head, lifetime, pager, select } from './parts.js';
+import { mayWrite, narrowed, readScopes } from './rights.js';
 import { quoted, raftctl, visible } from './shell.js';
 import { fetchRow } from './stored.js';
 
 const PAGE = 20;
+
+const linkOfScope = ({ table, prefix }) => `${hashOf('conflicts', table)}?${new URLSearchParams({ prefix })}`;
 
 export const title = 'Conflicts';
 
@@ -26,6 +30,7 @@ export function mount(root, { parts: [wanted], query }) {
   });
   const controls = h('div', { class: 'controls even' }, field('Table', choice));
   const list = h('div', { class: 'stack' });
+  const scopes = h('div', { hidden: readScopes().length === 0 });
   const pages = pager(show);
   /** The merges that are begun, by key. Their rows stay in the list until they are saved or cancelled. */
   const drafts = new Map();
@@ -33,6 +38,7 @@ export function mount(root, { parts: [wanted], query }) {
   root.append(
     head(title, 'Rows with concurrent writes. The differences between their versions are highlighted.'),
     controls,
+    scopes,
     ...page.said,
     list,
     pages.element,
@@ -41,18 +47,18 @@ export function mount(root, { parts: [wanted], query }) {
   page.end.isDirty = () => drafts.size > 0;
   return page.end;
 
+  /** A limited token must name a prefix. */
+  function pathOf({ name }, parameters) {
+    const prefix = narrowed(name, query.get('prefix') ?? '');
+    return `/v1/conflicts?${new URLSearchParams({ table: name, ...(prefix && { prefix }), ...parameters })}`;
+  }
+
   /** The table that the address names, else the first that has conflicts. */
   async function choose(signal) {
-    const tables = (await get('/v1/tables?consistency=local', { signal })).items.filter(
-      each => each.sites || each.leaderless,
-    );
+    const tables = (await listTables(signal)).filter(each => each.sites || each.leaderless);
     let found = tables.find(each => each.name === wanted);
     for (const each of tables.slice(0, PAGE)) {
-      found ??=
-        (await get(`/v1/conflicts?table=${encodeURIComponent(each.name)}&limit=1`, { signal }).catch(() => null))?.items
-          .length > 0
-          ? each
-          : undefined;
+      found ??= (await get(pathOf(each, { limit: 1 }), { signal }).catch(() => null))?.items.length ? each : undefined;
     }
     found ??= tables[0];
     choice.replaceChildren(...tables.map(({ name }) => h('option', { value: name }, name)));
@@ -74,10 +80,8 @@ export function mount(root, { parts: [wanted], query }) {
         );
       }
       const start = pages.at ?? query.get('start') ?? '';
-      const found = await read(
-        `/v1/conflicts?${new URLSearchParams({ table: table.name, start, limit: PAGE })}`,
-        signal,
-      );
+      const found = await read(pathOf(table, { start, limit: PAGE }), signal);
+      scopes.replaceChildren(scopeLinks(readScopes(table.name), linkOfScope));
       // Of a row whose versions lost, the one that won is shown beside them.
       const rows = await Promise.all(
         found.members
@@ -113,7 +117,8 @@ export function mount(root, { parts: [wanted], query }) {
 
   function card(row) {
     const isOpen = row.versions.some(each => each.state === 'open');
-    const below = h('div');
+    const isWritable = mayWrite(table.name, row.key);
+    const below = h('div', { hidden: !isWritable });
     const panel = h(
       'section',
       { class: 'panel', 'aria-label': `Row ${visible(row.key)}` },
@@ -124,7 +129,7 @@ export function mount(root, { parts: [wanted], query }) {
         ' ',
         isOpen ? badge('open', 'warn') : badge('decided'),
       ),
-      versionCards(row.versions, version => take(row, version)),
+      versionCards(row.versions, isWritable && (version => take(row, version))),
       below,
     );
     const fold = () => {

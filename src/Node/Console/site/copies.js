@@ -5,6 +5,7 @@ import { field, h } from './dom.js';
 import { number } from './format.js';
 import { outcomeBox } from './notices.js';
 import { failureNotice } from './parts.js';
+import { may } from './rights.js';
 
 /**
  * The editor's fields for such a table. They appear once `show` gets its quorums; `asksTtl` shows the lifetime for
@@ -90,7 +91,7 @@ export function copiesPanel(table, isPlaced, signal) {
       'div',
       { class: 'buttons' },
       h('button', { type: 'button', onclick: () => look(false) }, 'Show the replicas'),
-      h('button', { type: 'button', onclick: () => look(true) }, 'Compare and repair'),
+      may('admin') && h('button', { type: 'button', onclick: () => look(true) }, 'Compare and repair'),
     ),
     shown,
   );

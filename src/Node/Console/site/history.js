@@ -10,7 +10,10 @@ import { readable } from './stored.js';
 
 const PAGE = 10;
 
-/** @returns `element`, and `reload()` for when the row has changed */
+/**
+ * @param bringBack false for a caller who may not write the row
+ * @returns `element`, and `reload()` for when the row has changed
+ */
 export function historyPanel(table, key, pageSignal, bringBack) {
   const list = h('ol', { class: 'history' });
   const foot = h(
@@ -97,7 +100,7 @@ export function historyPanel(table, key, pageSignal, bringBack) {
         h(
           'span',
           { class: 'acts' },
-          raw && !isNewest && action('Bring back …', `revision ${revision}`, () => bringBack(version)),
+          raw && !isNewest && bringBack && action('Bring back …', `revision ${revision}`, () => bringBack(version)),
         ),
       ),
       raw &&

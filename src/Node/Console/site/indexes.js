@@ -8,6 +8,7 @@ import { carryOver, draftOf } from './drafts.js';
 import { bytes, number } from './format.js';
 import { whileTrue } from './notices.js';
 import { action, badge, form, grid, input, lifetime, named, select } from './parts.js';
+import { may } from './rights.js';
 import { raftctl, visible } from './shell.js';
 import { kindOf } from './types.js';
 
@@ -51,7 +52,11 @@ export function indexesPanel({ name: table, columns, sites }, signal, old) {
       },
       { name: 'Rows', class: 'number', cell: index => number(index.rows) },
       { name: 'Size', class: 'number', cell: index => bytes(index.bytes) },
-      { name: 'Actions', class: 'acts', cell: index => action('Drop …', index.name, () => drop(index), true) },
+      {
+        name: 'Actions',
+        class: 'acts',
+        cell: index => may('admin') && action('Drop …', index.name, () => drop(index), true),
+      },
     ],
     index => `${index.name} ${index.unique}`,
   );
@@ -81,7 +86,7 @@ export function indexesPanel({ name: table, columns, sites }, signal, old) {
     h('p', { class: 'hint' }, 'An index finds and sorts rows by its columns. It is built while writes go on.'),
     ...page.said,
     list,
-    sheet,
+    may('admin') && sheet,
   );
 
   /** Choosing a column offers the next one. */

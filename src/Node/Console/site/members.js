@@ -9,6 +9,7 @@ import { age, entries } from './format.js';
 import { actsOf, handOver, setPriority, stopAdvice } from './member-actions.js';
 import { whileTrue } from './notices.js';
 import { button, head, lifetime } from './parts.js';
+import { may } from './rights.js';
 import { quoted } from './shell.js';
 import { follow, look, lookAtRedundancy, state } from './watch.js';
 
@@ -39,7 +40,11 @@ export function mount(root) {
   const preferred = h('select', { id: 'priority-member', required: true });
   const priority = h('input', { id: 'priority', type: 'number', min: 0, max: 1000, value: 100, required: true });
   root.append(
-    head(title, 'The nodes of this cluster. Each action asks for confirmation.'),
+    head(
+      title,
+      'The nodes of this cluster. ' +
+        (may('admin') ? 'Each action asks for confirmation.' : 'Only an administrator can change them.'),
+    ),
     ...page.said,
     h(
       'section',
@@ -66,7 +71,7 @@ export function mount(root) {
     ),
     h(
       'section',
-      { class: 'panel' },
+      { class: 'panel', hidden: !may('admin') },
       h('h2', {}, 'Choose who leads'),
       h('p', { class: 'hint' }, 'The healthy voter with the highest priority leads. With 0, it leads only if it must.'),
       h(
@@ -86,7 +91,7 @@ export function mount(root) {
     ),
     h(
       'section',
-      { class: 'panel' },
+      { class: 'panel', hidden: !may('admin') },
       h('h2', {}, 'Add a member'),
       h(
         'p',
@@ -149,7 +154,7 @@ export function mount(root) {
       node => node.id,
       node => new Option(node.id),
     );
-    set(best, 'hidden', !state.leader);
+    set(best, 'hidden', !state.leader || !may('admin'));
     set(best, 'aria-disabled', isBusy && 'true');
   }
 
@@ -158,7 +163,7 @@ export function mount(root) {
     toldOf(node, listed.get(node.id)).forEach((text, at) => setText(line.cells[at + 1], text));
     keyed(
       line.lastChild.firstChild,
-      actsOf(node, listed),
+      may('admin') ? actsOf(node, listed) : [],
       act => act.name,
       () => button('', ({ target }) => perform(currentAct(node.id, target.dataset.label))),
       (child, act) => {

@@ -22,7 +22,7 @@ function differing(versions) {
   return [...names].filter(name => new Set(written.map(version => textOf(version, name))).size > 1);
 }
 
-/** The versions come newest first, and those that lost come last. */
+/** The versions come newest first, and those that lost come last. `take` is false for a caller who only reads. */
 export function versionCards(versions, take) {
   const marked = differing(versions);
   const isRead = versions.find(version => version.state !== 'lost');
@@ -67,6 +67,7 @@ export function versionCards(versions, take) {
         version.state === 'current'
           ? h('p', { class: 'muted' }, 'This is the row now.')
           : button(version.state === 'lost' ? 'Bring it back …' : 'Take this …', () => take(version), {
+              hidden: !take,
               'aria-label': `${version.state === 'lost' ? 'Bring it back' : 'Take this'}: ${labelOf(at)}`,
             }),
       ),

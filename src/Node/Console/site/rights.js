@@ -25,14 +25,9 @@ const scopesFor = role => holding(role).flatMap(right => right.on?.map(scopeOf) 
 
 const covers = ({ prefix, start, end }, key) => key.startsWith(prefix) || (key >= start && (end === '' || key < end));
 
-const allows = role => (table, key) =>
-  isEverywhere(role) || scopesFor(role).some(scope => scope.table === table && covers(scope, key));
-
-/** Whether the caller may read a key of a table, or the keys with a prefix. */
-export const mayRead = allows('read');
-
 /** Whether the caller may write a key of a table, or the keys with a prefix. */
-export const mayWrite = allows('write');
+export const mayWrite = (table, key) =>
+  isEverywhere('write') || scopesFor('write').some(scope => scope.table === table && covers(scope, key));
 
 export const mayRelease = lock => mayWrite(LOCKS, lock);
 

@@ -9,13 +9,15 @@ import { confirm } from './dialog.js';
 import { command, field, h, notice } from './dom.js';
 import { TYPED_SINCE } from './drafts.js';
 import { editor, fitting } from './editor.js';
-import { expires, expiryText } from './expiry.js';
-import { bytes, number, timeOfDay, writtenAt } from './format.js';
+import { expires } from './expiry.js';
+import { number } from './format.js';
 import { historyPanel } from './history.js';
 import { objectOf, pretty, treeOrNull } from './json.js';
 import { outcomeBox } from './notices.js';
-import { button, factsOf, failureNotice, form, hashOf, head, input, named, staleNotice } from './parts.js';
+import { button, failureNotice, form, head, input, muted, named, staleNotice } from './parts.js';
 import { restoring } from './restoring.js';
+import { mayWrite } from './rights.js';
+import { rowFacts } from './row-facts.js';
 import { conflictNotice, rowWriter } from './saving.js';
 import { raftctl } from './shell.js';
 import { readable, storedOf, textOf } from './stored.js';
@@ -33,6 +35,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   const { signal } = ending;
   const [isJson, isNew] = [table !== 'kv', key === null];
   const folder = folderOf(key ?? query.get('prefix') ?? '');
+  const isLocked = !isNew && !mayWrite(table, key);
   const said = outcomeBox();
   const facts = h('dl', { class: 'facts' });
   const type = input('content-type', {
@@ -46,9 +49,10 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   const name = input('key', { value: key ?? folder, required: !isJson, oninput: checkKey });
   const code = editor('value', isJson ? 'Row, as JSON' : 'Value', weigh);
   const value = code.area;
+  value.readOnly = type.readOnly = isLocked;
   const save = h('button', { type: 'submit', class: 'primary' }, isNew ? 'Create' : 'Save');
   const copies = copyFields(weigh, isNew);
-  const past = isNew ? null : historyPanel(table, key, signal, bringBack);
+  const past = isNew ? null : historyPanel(table, key, signal, !isLocked && bringBack);
   const sheet = form(
     'editor panel',
     () => submit(base),
@@ -60,14 +64,14 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
       { id: 'content-types' },
       ['application/json', 'text/plain; charset=utf-8'].map(each => h('option', { value: each })),
     ),
-    copies.box,
+    !isLocked && copies.box,
     h(
       'div',
       { class: 'buttons' },
-      save,
+      isLocked ? muted('Your token may not change this row.') : save,
       !isNew && [button('Reload', reload), button('Download', download)],
       h('a', { class: 'button', href: backLink() }, 'Back to the rows'),
-      !isNew && button('Delete', askToDelete, { class: 'danger apart' }),
+      !isNew && !isLocked && button('Delete', askToDelete, { class: 'danger apart' }),
     ),
   );
   root.append(folderCrumbs(table, folder), head(isNew ? `New row of ${table}` : named(key)), said, facts, sheet);
@@ -210,16 +214,17 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
       // What was typed during the read stays, and is based on no row that its writer has not seen.
       if (value.value === typed.value || found.tag === written) {
         base = found;
-        describe(answer.headers.get('Raft-Node'));
+        facts.replaceChildren(...rowFacts(table, base, isCopied, answer.headers.get('Raft-Node')));
         fill(typed);
       }
     } catch (failure) {
       if (!own.aborted) {
+        const advice = isLocked ? '' : ' Saving creates it.';
         base = null;
         facts.replaceChildren();
         said.tell(
           failure.problem?.code === 'absent'
-            ? notice('warn', h('strong', {}, 'There is no such row'), '. It may have been deleted. Saving creates it.')
+            ? notice('warn', h('strong', {}, 'There is no such row'), `. It may have been deleted.${advice}`)
             : failureNotice(failure),
         );
       }
@@ -243,23 +248,6 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     return columns;
   }
 
-  function describe(node) {
-    const { lease } = base.expiry;
-    facts.replaceChildren(
-      ...factsOf([
-        ['Table', table],
-        isCopied ? ['Written', writtenAt(base.revision)] : ['Revision', number(base.revision)],
-        ['Version', number(base.version)],
-        ['Length', bytes(base.raw.length)],
-        ['Read from', `${node}, at ${timeOfDay(new Date())}`],
-        expires(base.expiry) && [
-          'Expires',
-          lease ? h('a', { href: hashOf('leases', lease) }, expiryText(base.expiry)) : expiryText(base.expiry),
-        ],
-      ]),
-    );
-  }
-
   function fill(typed) {
     const { text, why } = textOf(base.raw);
     const stored = why ? '' : readable(base.raw, isJson).replaceAll('\r\n', '\n');
@@ -268,7 +256,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
       type.value = base.type;
     }
     if (value.value === typed.value) {
-      [value.value, value.readOnly] = [stored, why !== null];
+      [value.value, value.readOnly] = [stored, isLocked || why !== null];
     }
     settle({ ...typed, value: stored, type: base.type });
     if (why) {

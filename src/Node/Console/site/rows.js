@@ -2,33 +2,28 @@
 
 import { keepInAddress } from './address.js';
 import { exact, get, newKey, rowsPath } from './api.js';
-import { folderCrumbs, folderOf, keyText, linkTo, rowsLink, timeOf, valueOf } from './cells.js';
+import { listTables, scopeLinks } from './catalog.js';
+import { folderCrumbs, folderOf, keyText, linkTo, rowsLink } from './cells.js';
 import { copiesPanel } from './copies.js';
 import { placementPanel } from './placement.js';
 import { readDefinition } from './definition.js';
 import { deleteEach, deleteTogether } from './deleting.js';
 import { confirm } from './dialog.js';
 import { command, field, h, set, setText, svg } from './dom.js';
-import { expiryText } from './expiry.js';
 import { filtersOf } from './filters.js';
-import { bytes, many, moment, number, short, writtenAt } from './format.js';
+import { many, number, short } from './format.js';
 import { foundLine } from './found.js';
 import { readIndexes } from './indexes.js';
 import { listPage } from './listing.js';
-import { badge, button, form, hashOf, head, input, lifetime, muted, pager, select, staleNotice } from './parts.js';
+import { badge, button, form, hashOf, head, input, lifetime, pager, select, staleNotice } from './parts.js';
+import { firstTable, mayWrite, narrowed, readScopes } from './rights.js';
+import { COLUMN, columnsOf } from './row-columns.js';
 import { quoted, visible } from './shell.js';
-import { wordOf } from './types.js';
-
-/** A table without columns gets so many, from the members of the rows shown. */
-const MOST_GUESSED = 12;
-
-/** In the choices of Order, it marks a column. No name of an index has it. */
-const COLUMN = ':';
 
 export const title = 'Rows';
 
 export function mount(root, { parts: [stated], query }) {
-  const table = stated || 'kv';
+  const table = stated || firstTable();
   const page = lifetime();
   const prefix = input('prefix', { type: 'search', value: query.get('prefix') ?? '' });
   const where = input('where-filter', { type: 'search', value: query.get('where') ?? '', placeholder: 'logins:ge:1' });
@@ -67,6 +62,7 @@ export function mount(root, { parts: [stated], query }) {
     way,
     head(title, null, h('a', { class: 'button', href: hashOf('table', table) }, 'Definition'), add),
     search,
+    scopeLinks(readScopes(table)),
     ...page.said,
     summary,
     list,
@@ -85,6 +81,8 @@ export function mount(root, { parts: [stated], query }) {
 
   /** Reads the search anew, and keeps its page. */
   function ask() {
+    prefix.value = narrowed(table, prefix.value);
+    add.hidden = !mayWrite(table, prefix.value);
     const typed = table === 'kv' ? '' : where.value.trim();
     const [index, sort] = order.value.startsWith(COLUMN) ? ['', order.value.slice(1)] : [order.value, ''];
     const isDescending = descending.checked;
@@ -117,8 +115,7 @@ export function mount(root, { parts: [stated], query }) {
   }
 
   async function offerTables(signal) {
-    const { items } = await get('/v1/tables?consistency=local', { signal });
-    const names = new Set([...items.map(each => each.name), table]);
+    const names = new Set([...(await listTables(signal)).map(each => each.name), table]);
     tables.replaceChildren(...[...names].map(name => h('option', { value: name }, name)));
     tables.value = table;
   }
@@ -194,7 +191,11 @@ export function mount(root, { parts: [stated], query }) {
         set(
           removeAll,
           'hidden',
-          !asked.prefix || asked.filters.length > 0 || Boolean(definition.leaderless) || found.entries.length === 0,
+          !asked.prefix ||
+            !mayWrite(table, asked.prefix) ||
+            asked.filters.length > 0 ||
+            Boolean(definition.leaderless) ||
+            found.entries.length === 0,
         );
         return found.stale && staleNotice(found.answer, found.stale);
       } catch (failure) {
@@ -235,55 +236,16 @@ export function mount(root, { parts: [stated], query }) {
       h('p', {}, asked.prefix ? `No row of ${table} has ${begins}.` : `${table} has no rows.`),
       h(
         'p',
-        {},
+        { hidden: add.hidden },
         'Write one with “New row”, or with ',
         command(table === 'kv' ? 'raftctl put greeting hello' : `raftctl row insert ${quoted(table)} '{…}'`),
       ),
     ];
   }
 
-  /** The columns behind the key, each with `name`, `cell(row)` and `class`. */
-  function columnsOf(rows) {
-    const names = definition.columns?.map(column => column.name) ?? [
-      ...new Set(rows.flatMap(row => [...(row.node?.members?.keys() ?? [])])),
-    ];
-    const isWhole = table === 'kv' || names.length === 0 || (!definition.columns && names.length > MOST_GUESSED);
-    const isNumber = name =>
-      rows.every(row => ['number', 'null', undefined].includes(row.node?.members?.get(name)?.type));
-    const isTime = name => definition.columns?.some(column => column.name === name && wordOf(column) === 'time');
-    const leading = indexes.find(index => index.name === asked.index)?.columns[0];
-    const orderOf = name => (name === leading ? asked.index : COLUMN + name);
-    const values = isWhole
-      ? [
-          {
-            name: 'Value',
-            class: 'value whole',
-            cell: row =>
-              row.value64 === undefined
-                ? valueOf(row.node)
-                : muted(`${bytes(atob(row.value64).length)} of binary data`),
-          },
-        ]
-      : names.map(name => ({
-          name: visible(short(name, 60)),
-          class: isTime(name) ? 'value time' : isNumber(name) ? 'value number' : 'value',
-          order: definition.leaderless || name === '' ? undefined : orderOf(name),
-          cell: row => (isTime(name) ? timeOf : valueOf)(row.node?.members?.get(name)),
-        }));
-    const expiry = row => expiryText({ lease: row.leaseText ?? row.lease, ttlMs: row.ttlMs });
-    return [
-      ...values,
-      rows.some(expiry) && { name: 'Expires', class: 'meta', cell: expiry },
-      { name: 'Version', class: 'meta number', cell: row => number(row.version) },
-      definition.leaderless
-        ? { name: 'Written', class: 'meta number', cell: row => writtenAt(row.revision, moment) }
-        : { name: 'Revision', class: 'meta number', cell: row => number(row.revision) },
-    ].filter(Boolean);
-  }
-
   function sheet({ entries, revision }) {
     const rows = entries.filter(entry => !entry.folder);
-    const columns = columnsOf(rows);
+    const columns = columnsOf(rows, asked, definition, indexes);
     const here = asked.hasFolders ? folderOf(asked.prefix) : '';
     const counts = [
       rows.length < entries.length && many(entries.length - rows.length, 'folder'),
@@ -319,6 +281,7 @@ export function mount(root, { parts: [stated], query }) {
             { class: 'named' },
             h('input', {
               type: 'checkbox',
+              hidden: !mayWrite(table, row.key),
               'aria-label': `Select ${visible(short(keyText(row), 100))}`,
               onchange: ({ target }) => {
                 chosen[target.checked ? 'add' : 'delete'](row);

@@ -11,6 +11,7 @@ import { many } from './format.js';
 import { indexesPanel } from './indexes.js';
 import { objectOf, tree } from './json.js';
 import { button, crumbs, form, head, input, lifetime, select } from './parts.js';
+import { may } from './rights.js';
 
 const KINDS = [
   ['leader', 'One leader', 'One order of writes, with transactions and history. Writes need a majority of the nodes.'],
@@ -46,7 +47,7 @@ export function mount(root, { parts: [stated] }) {
   let [draft, shown] = [null, null];
   root.append(
     crumbs(['Tables', '#/tables'], ...(name ? [[name, rowsLink(name)]] : [])),
-    head(name ? `Definition of ${name}` : 'New table'),
+    head(name ? `Definition of ${name}` : 'New table', !may('admin') && 'Only an administrator can define tables.'),
     ...page.said,
     place,
   );
@@ -203,6 +204,9 @@ export function mount(root, { parts: [stated] }) {
     );
     sheet.addEventListener('input', arrange);
     arrange();
+    if (!may('admin')) {
+      [...sheet.elements].forEach(each => set(each, each.localName === 'button' ? 'hidden' : 'disabled', true));
+    }
     draft = draftOf(sheet);
     return sheet;
 

@@ -96,7 +96,7 @@ export async function look() {
   );
 }
 
-/** Every valid token may ask who it is, so that tells a dead node from a rejected token, or one that has lost rights. */
+/** Every valid token may ask who it is, which tells a rejected token from one that has lost some rights. */
 async function readSurvey() {
   if (!may('monitor') || state.refusal || session.rejection || !session.caller) {
     await identify();
