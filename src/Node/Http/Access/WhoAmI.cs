@@ -26,7 +26,8 @@ internal static class WhoAmI
             caller.Name,
             caller.Expires?.UtcDateTime,
             [.. RightsOf(caller)],
-            caller.RuleNotes?.Ignored.ToArray() ?? []
+            caller.RuleNotes?.Ignored.ToArray() ?? [],
+            caller.Without == Capability.None ? null : [.. Capabilities.NamesOf(caller.Without)]
         );
         return call.EndJsonAsync(body, ResponseJson.Default.IdentityBody);
     }
@@ -82,7 +83,9 @@ internal sealed record IdentityBody(
     [Described("When the token expires. Absent if it never expires.")] DateTime? Expires,
     [Described("What the caller may do. The caller has the rights of all items combined.")] RightBody[] Rights,
     [Described("The JWT claim values that could not be turned into an access scope, each with the reason.")]
-        string[] Ignored
+        string[] Ignored,
+    [Described("The parts of the API that the caller may not use: monitor, leases or subscriptions. Absent if none.")]
+        string[]? Without
 );
 
 internal sealed record RightBody(

@@ -268,7 +268,14 @@ public sealed class CallerLimitTests : LimitedPair
         }
 
         await Follower.DoAsync("PUT /v1/kv/a?ttl=1h x", token);
+        var shown = (await Leader.DoAsync("GET /v1/whoami", token)).Text;
+        Assert.Contains($"\"without\":[\"{word}\"]", shown, StringComparison.Ordinal);
         await Leader.DoAsync("PATCH /v1/tokens/web {'without':[]}");
+        Assert.DoesNotContain(
+            "without",
+            (await Leader.DoAsync("GET /v1/whoami", token)).Text,
+            StringComparison.Ordinal
+        );
         foreach (var request in requests)
         {
             await Leader.DoAsync(request, token);

@@ -230,7 +230,9 @@ public sealed class WorkerTests
         await node.ExpectAsync(200, "POST", "/v1/compact", $$"""{"revision":{{node.Store.Applied.Revision}}}""");
         var letter = (await node.ExpectAsync(200, "GET", $"{TestWorker.Path}/dead")).Json.GetProperty("items")[0];
         Assert.Equal((last.Ids[0], "2", "no paper"), (letter.Text("id"), letter.Text("attempts"), letter.Text("why")));
+        Assert.False((await node.StatusAsync()).TryGetProperty("replaying", out _));
         await node.ExpectAsync(200, "POST", $"{TestWorker.Path}/replay", """{"dead":true}""");
+        Assert.Equal("1", (await node.StatusAsync()).Text("replaying"));
         node.Consensus.Lead();
 
         var again = Assert.Single(await node.DrainAsync(1));

@@ -25,6 +25,8 @@ internal static class StatusBuilder
         var seconds = since is { } time ? SecondsOf(now - UnixTime.FromMicroseconds(time)) : 0;
         // FailingSince is when the current series of failures began; 0 if the last attempt succeeded.
         var failing = now - DateTimeOffset.FromUnixTimeMilliseconds(ledger.FailingSince);
+        // A letter that is out of attempts only blocks its key.
+        var replaying = ledger.Window.Letters.Count(static letter => !letter.IsOutOfAttempts);
         var status = new SubscriptionStatus
         {
             Name = subscription.Name,
@@ -41,6 +43,7 @@ internal static class StatusBuilder
             Retrying = events.Count(static pending => pending.HasFailed),
             Dead = subscription.Letters.Stored.Count,
             DeadBytes = subscription.Letters.Stored.Bytes,
+            Replaying = replaying > 0 ? replaying : null,
             Held =
                 revisionsBehind > 0
                     ? new HistoryHeld(next - 1, seconds, subscription.Definition.Hold.TotalSeconds)

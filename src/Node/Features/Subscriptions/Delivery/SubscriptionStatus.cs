@@ -52,6 +52,9 @@ internal sealed record SubscriptionStatus
     [Described("The size of the dead letters' events, in bytes.")]
     public long DeadBytes { get; init; }
 
+    [Described("The dead letters that are queued for another delivery. Absent if there are none.")]
+    public int? Replaying { get; init; }
+
     [Described(
         "The oldest revision that the subscription protects from compaction, its age, and the age at which that "
             + "protection ends."
