@@ -10,7 +10,7 @@ internal sealed record StagedNode(string Id, string Url, int Pid);
 /// A cluster of real nodes, kept by <c>raftctl up</c>, and a page of its console in a real Chromium. The page may say
 /// nothing on its console of scripts: no error, no refusal by the content policy.
 /// </summary>
-internal sealed class Stage : IAsyncDisposable
+internal sealed partial class Stage : IAsyncDisposable
 {
     /// <summary>Not a measure of anything: what has not happened by then never will.</summary>
     private static readonly TimeSpan _hang = TimeSpan.FromMinutes(2);
@@ -18,8 +18,8 @@ internal sealed class Stage : IAsyncDisposable
     private const float WaitMs = 60_000;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("raft-browser-").FullName;
-    private readonly HttpClient _http = new();
     private readonly List<string> _complaints = [];
+    private HttpClient _http = new();
     private Process _up = null!;
     private IBrowserContext? _context;
 
@@ -175,6 +175,7 @@ internal sealed class Stage : IAsyncDisposable
         }
 
         _http.Dispose();
+        await EndSecureNodesAsync();
         if (_up is not null)
         {
             // Nothing of them is wanted any more: no hand-over, no last write.

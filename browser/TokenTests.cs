@@ -1,138 +1,134 @@
-using System.Diagnostics;
-using System.Text.Json;
+using static Microsoft.Playwright.Assertions;
 
 namespace RaftCluster.Browser;
 
-/// <summary>The console of a node that asks for tokens.</summary>
-public sealed class TokenTests : IDisposable
+/// <summary>Signing in and out of a cluster with TLS and tokens.</summary>
+public sealed class TokenTests
 {
-    private const string Token = "the-token-of-those-who-run-it";
-
-    private readonly string _folder = Directory.CreateTempSubdirectory("raft-token-").FullName;
-    private readonly Process _node;
-    private readonly string _url;
-
-    public TokenTests()
-    {
-        var port = FreePorts.FindRow(2);
-        var file = Path.Combine(_folder, "token");
-        File.WriteAllText(file, Token);
-        _url = $"http://127.0.0.1:{port}";
-        _node = Process.Start(
-            Stage.Program(
-                "src/Node",
-                "raftcluster-node",
-                [
-                    "--node",
-                    "n1",
-                    "--data",
-                    Path.Combine(_folder, "n1"),
-                    "--http",
-                    _url,
-                    "--peer",
-                    $"127.0.0.1:{port + 1}",
-                    "--admin-token-file",
-                    file,
-                ]
-            )
-        )!;
-    }
-
-    public void Dispose()
-    {
-        _node.Kill();
-        _node.WaitForExit();
-        _node.Dispose();
-        Directory.Delete(_folder, recursive: true);
-    }
-
     [Fact]
     public async Task Wrong_token_is_asked_for_again_and_a_good_one_is_kept_for_the_tab()
     {
-        await ReadyAsync();
-        await using var stage = await Stage.BrowserAsync(
-            new()
-            {
-                ViewportSize = new() { Width = 1280, Height = 900 },
-            }
-        );
-        var dialog = stage.Page.GetByRole(AriaRole.Dialog);
-        await stage.Page.GotoAsync($"{_url}/ui");
+        await using var stage = await Stage.SecureAsync();
+        var page = stage.Page;
+        var dialog = page.GetByRole(AriaRole.Dialog);
+        await stage.ShowAsync(stage.Leader);
 
-        await Assertions.Expect(dialog).ToContainTextAsync("The node requires a token");
-        await stage.Page.Keyboard.TypeAsync("wrong");
-        await stage.Page.Keyboard.PressAsync("Enter");
-        await Assertions.Expect(dialog).ToContainTextAsync("The node does not accept this token");
-        await stage.Page.Keyboard.PressAsync("Escape");
-        await Assertions.Expect(dialog).ToHaveCountAsync(0);
-        await Assertions.Expect(stage.Page.Locator("main h1")).ToBeFocusedAsync();
-        await Assertions.Expect(stage.Page.Locator("#where")).ToContainTextAsync("no response");
+        await Expect(dialog).ToContainTextAsync("The node requires a token");
+        await stage.EnterTokenAsync("wrong");
+        await Expect(dialog).ToContainTextAsync("The token is rejected");
+        await stage.EnterTokenAsync($"“{Stage.AdminToken}”");
+        await Expect(dialog).ToContainTextAsync("The token is rejected: it contains “ (U+201C)");
+        await page.Keyboard.PressAsync("Escape");
+        await Expect(dialog).ToHaveCountAsync(0);
+        await Expect(page.Locator("main h1")).ToBeFocusedAsync();
+        await Expect(page.Locator("#where")).ToHaveTextAsync("not signed in");
 
-        await stage.Page.Locator("#token").ClickAsync();
-        await Assertions.Expect(stage.Page.GetByRole(AriaRole.Textbox, new() { Name = "Token" })).ToBeFocusedAsync();
-        await stage.Page.Keyboard.TypeAsync(Token);
-        await stage.Page.Keyboard.PressAsync("Enter");
-        await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
+        await page.Locator("#token").ClickAsync();
+        await Expect(page.Locator("#new-token")).ToBeFocusedAsync();
+        await stage.EnterTokenAsync(Stage.AdminToken);
+        await Expect(page.Locator(".node.leader")).ToBeVisibleAsync();
 
-        await stage.Page.ReloadAsync();
-        await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
-        await Assertions.Expect(dialog).ToHaveCountAsync(0);
-
+        await page.ReloadAsync();
+        await Expect(page.Locator(".node.leader")).ToBeVisibleAsync();
+        await Expect(dialog).ToHaveCountAsync(0);
         stage.NothingIsWrong();
     }
 
     [Fact]
-    public async Task Busy_token_is_shown_and_gets_a_limit()
+    public async Task Revoked_token_is_told_from_a_dead_node_and_the_draft_stays()
     {
-        await ReadyAsync();
-        using var http = new HttpClient { BaseAddress = new Uri(_url) };
-        http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
-        using var role = new StringContent("""{"role":"read"}""", null, "application/json");
-        using var made = await http.PutAsync("/v1/tokens/web", role, Stage.Cancellation);
-        using var body = JsonDocument.Parse(await made.Content.ReadAsStringAsync(Stage.Cancellation));
-        http.DefaultRequestHeaders.Authorization = new("Bearer", body.RootElement.GetProperty("token").GetString());
-        await http.GetStringAsync("/v1/kv", Stage.Cancellation);
-        await using var stage = await Stage.BrowserAsync(
-            new()
-            {
-                ViewportSize = new() { Width = 1280, Height = 900 },
-            }
-        );
+        await using var stage = await Stage.SecureAsync();
         var page = stage.Page;
-        await page.AddInitScriptAsync($"sessionStorage.setItem('token', '{Token}')");
-        await page.GotoAsync($"{_url}/ui#/tokens");
+        var dialog = page.GetByRole(AriaRole.Dialog);
+        await stage.PutAsync("a", "old");
+        await stage.SignInAsync(await stage.MakeTokenAsync("web", """{"role":"write"}"""), "row/kv/a");
+        await Expect(page.Locator("#value")).ToHaveValueAsync("old");
+        await page.Locator("#value").FillAsync("draft");
 
-        await Assertions.Expect(page.Locator("#usage tbody")).ToContainTextAsync("web");
-        await page.GetByRole(AriaRole.Button, new() { Name = "Limit" }).ClickAsync();
-        await page.Locator("#limit-requests").FillAsync("20");
-        await page.Keyboard.PressAsync("Enter");
+        await stage.SendAsync(HttpMethod.Delete, "/v1/tokens/web", "");
+        await Expect(dialog).ToContainTextAsync("The token is rejected");
+        await page.Keyboard.PressAsync("Escape");
+        await Expect(page.Locator("#where")).ToContainTextAsync("the token is rejected");
+        await Expect(page.Locator("#alarms")).ToContainTextAsync("Your token is rejected");
+        await Expect(page.Locator("#alarms")).Not.ToContainTextAsync("does not respond");
 
-        await Assertions
-            .Expect(page.GetByRole(AriaRole.Region, new() { Name = "Tokens" }))
-            .ToContainTextAsync("20 requests/s");
+        var renewed = await stage.MakeTokenAsync("web", """{"role":"write"}""");
+        await stage.PressAsync("Save");
+        await stage.EnterTokenAsync(renewed);
+        await Expect(page.Locator("#outcome")).ToContainTextAsync("Saved");
+        Assert.Equal("draft", await stage.GetAsync("a"));
+
+        await Stage.KillAsync(stage.Leader);
+        await Expect(page.Locator("#alarms")).ToContainTextAsync("does not respond");
+        await Expect(page.Locator("#token")).ToHaveTextAsync("Signed in as web");
         stage.NothingIsWrong();
     }
 
-    private async Task ReadyAsync()
+    [Fact]
+    public async Task Sign_out_removes_the_secret_the_data_and_the_token()
     {
-        using var http = new HttpClient();
-        while (true)
-        {
-            Assert.False(_node.HasExited, "the node ended");
-            try
-            {
-                using var answer = await http.GetAsync($"{_url}/readyz", Stage.Cancellation);
-                if (answer.IsSuccessStatusCode)
-                {
-                    return;
-                }
-            }
-            catch (HttpRequestException)
-            {
-                // It does not listen yet.
-            }
+        await using var stage = await Stage.SecureAsync();
+        var page = stage.Page;
+        await stage.SignInAsync(Stage.AdminToken, "tokens");
+        await page.Locator("#token-name").FillAsync("boss");
+        await page.Locator("#token-role").SelectOptionAsync("admin");
+        await stage.PressAsync("Make it");
+        await Expect(page.Locator("#secret")).ToBeVisibleAsync();
+        await Expect(page.Locator("#token-role-hint")).ToHaveTextAsync("reads rows and changes");
 
-            await Task.Delay(50, Stage.Cancellation);
-        }
+        await stage.PressAsync("Signed in as admin-token-file");
+        await Expect(page.Locator("dialog dd").First).ToHaveTextAsync("admin");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Sign out" }).ClickAsync();
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("The node requires a token");
+        await Expect(page.Locator("#secret")).ToHaveCountAsync(0);
+        await Expect(page.Locator("body")).Not.ToContainTextAsync("boss");
+        Assert.Equal(0, await page.EvaluateAsync<int>("() => sessionStorage.length"));
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
+    public async Task Token_of_another_name_sees_nothing_of_the_former_one()
+    {
+        await using var stage = await Stage.SecureAsync();
+        var page = stage.Page;
+        await stage.PutAsync("a", "confidential");
+        var monitor = await stage.MakeTokenAsync("eye", """{"role":"monitor"}""");
+        await stage.SignInAsync(await stage.MakeTokenAsync("web", """{"role":"read"}"""), "rows/kv");
+        await Expect(page.Locator("main")).ToContainTextAsync("confidential");
+
+        await stage.SendAsync(HttpMethod.Delete, "/v1/tokens/web", "");
+        await stage.EnterTokenAsync(monitor);
+
+        await Expect(page.Locator("#token")).ToHaveTextAsync("Signed in as eye");
+        await Expect(page.Locator("main h1")).ToHaveTextAsync("Overview");
+        await Expect(page.Locator("body")).Not.ToContainTextAsync("confidential");
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
+    public async Task Token_for_a_missing_table_gets_a_note_and_then_a_limit()
+    {
+        await using var stage = await Stage.SecureAsync();
+        var page = stage.Page;
+        await stage.SignInAsync(Stage.AdminToken, "tokens");
+        await page.Locator("#token-name").FillAsync("web");
+        await page.Locator("#token-on").FillAsync("ordres");
+        await stage.PressAsync("Make it");
+        await stage.SaysAsync("There is no table ordres yet.");
+        var secret = await page.Locator("#secret").InputValueAsync();
+        var used = await page.APIRequest.GetAsync(
+            $"{stage.Leader.Url}/v1/cluster",
+            new() { Headers = new Dictionary<string, string> { ["Authorization"] = $"Bearer {secret}" } }
+        );
+        Assert.True(used.Ok);
+        await Expect(page.Locator("#usage tbody")).ToContainTextAsync("web");
+
+        await stage.PressAsync("Limit: web");
+        await page.Locator("#limit-requests").FillAsync("20");
+        await page.Keyboard.PressAsync("Enter");
+
+        await Expect(page.GetByRole(AriaRole.Region, new() { Name = "Tokens" })).ToContainTextAsync("20 requests/s");
+        stage.NothingIsWrong();
     }
 }

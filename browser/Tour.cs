@@ -23,6 +23,7 @@ internal static class Tour
         new("subscriptions", "subscriptions", "tbody td"),
         new("subscription", "subscription/mails", ".verdict.good"),
         new("locks", "locks", "tbody td"),
+        new("lock", "lock/jobs%2Fnightly", "tbody td"),
         new("leases", "leases", "tbody td"),
         new("members", "members", "tbody td"),
         new("sites", "sites", "tbody td"),
