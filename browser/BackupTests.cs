@@ -18,7 +18,11 @@ public sealed class BackupTests
 
         var download = await page.RunAndWaitForDownloadAsync(() => stage.PressAsync("Download"));
 
-        var (code, output) = await Stage.RaftctlAsync("backup", "verify", (await download.PathAsync())!);
+        var folder = Directory.CreateTempSubdirectory("raft-browser-");
+        var file = Path.Combine(folder.FullName, download.SuggestedFilename);
+        await download.SaveAsAsync(file);
+        var (code, output) = await Stage.RaftctlAsync("backup", "verify", file);
+        folder.Delete(recursive: true);
         Assert.True(code == 0, output);
         await Expect(page.Locator("#outcome strong")).ToHaveTextAsync(download.SuggestedFilename);
         Assert.DoesNotContain(urls, static url => url.Contains(Stage.AdminToken, StringComparison.Ordinal));

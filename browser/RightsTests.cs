@@ -10,7 +10,7 @@ public sealed class RightsTests
     [InlineData("""{"role":"monitor"}""", "Overview Members Backups Memory Log")]
     [InlineData("""{"role":"read"}""", "Overview Tables Rows Changes Locks Leases Members Backups Memory Log")]
     [InlineData(
-        """{"role":"write","on":["carts/ada/","$locks/jobs/"],"without":["monitor","leases"]}""",
+        """{"role":"write","on":["kv/app/","carts/ada/","$locks/jobs/"],"without":["monitor","leases"]}""",
         "Tables Rows Conflicts Changes Subscriptions Locks"
     )]
     public async Task Every_page_in_a_tokens_menu_opens_without_a_rejection(string token, string pages)

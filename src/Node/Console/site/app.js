@@ -10,6 +10,7 @@ import { age, timeOfDay } from './format.js';
 import { byCause, findings } from './health.js';
 import { may } from './rights.js';
 import { attach, identify, session } from './signin.js';
+import { shown } from './token.js';
 import { views } from './views.js';
 import { follow, run, state } from './watch.js';
 
@@ -144,7 +145,7 @@ function head(now) {
   set(where, 'data-state', failure !== null || (survey !== null && !now.leader) ? 'bad' : 'good');
   const since = at && `; as of ${timeOfDay(at)}, ${age(Date.now() - at.getTime())} ago`;
   if (refusal?.status === 401) {
-    setText(where, since ? `the token is rejected${since}` : 'not signed in');
+    setText(where, shown() ? `the token is rejected${since ?? ''}` : 'not signed in');
   } else if (refusal) {
     setText(where, `the node responds with an error${since ?? ''}`);
   } else if (survey === null) {

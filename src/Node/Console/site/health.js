@@ -4,6 +4,7 @@ import { siteFindings, subscriptionFindings } from './deliveries.js';
 import { bytes, duration, entries, number } from './format.js';
 import { reportFindings, withOlderHistory } from './reports.js';
 import { quoted, raftctl } from './shell.js';
+import { shown } from './token.js';
 
 /** So many entries take about a second to catch up. */
 const BEHIND = 10_000;
@@ -23,8 +24,8 @@ export function findings(state) {
   const add = (level, id, what, todo, run = null) =>
     found.push({ level, id, what: what.replace(/(?<![.!?])$/, '.'), todo, run });
   if (state.refusal?.status === 401) {
-    const what = state.at
-      ? `Your token is rejected: ${state.failure}. The data shown is stale.`
+    const what = shown()
+      ? `Your token is rejected: ${state.failure}.${state.at ? ' The data shown is stale.' : ''}`
       : `You are not signed in: ${state.failure}.`;
     add('critical', 'token', what, 'The node responds. Press “Sign in” to give it a token.');
   } else if (state.refusal) {

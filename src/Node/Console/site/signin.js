@@ -80,11 +80,9 @@ function label() {
 /** Only a new document is sure to have nothing of the former caller: no row, secret, chart or pending request. */
 function restart(token) {
   page.clear();
-  document.body.replaceChildren();
-  forget();
-  if (token) {
-    keep(token);
-  }
+  document.body.hidden = true;
+  isDeclined = true;
+  forget(token);
   history.replaceState(null, '', location.pathname);
   location.reload();
 }

@@ -23,16 +23,19 @@ export function keep(given) {
   storage()?.setItem(NAME, given);
 }
 
-/** Forgets the token, and all else that the tab has stored. */
-export function forget() {
+/** Forgets the token, and all else that the tab has stored. Only the next document uses the token `next`. */
+export function forget(next) {
   token = null;
   storage()?.clear();
+  if (next) {
+    storage()?.setItem(NAME, next);
+  }
 }
 
 // The Back button can restore a whole page from before a sign-out, with its token and its data.
 addEventListener('pageshow', ({ persisted }) => {
   if (persisted && token !== stored()) {
-    document.body.replaceChildren();
+    document.body.hidden = true;
     location.reload();
   }
 });
