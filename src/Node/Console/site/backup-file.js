@@ -1,7 +1,8 @@
-// Downloads a backup. A link can't carry a token, so the page requests the file, and saves it once it is complete.
+// Downloads a backup. A link can't carry a token, so with one the page requests the file, and saves it when complete.
 
 import { NoAnswer, send } from './api.js';
 import { h } from './dom.js';
+import { shown } from './token.js';
 
 const [HEADER_LENGTH_AT, HASH] = [12, 32];
 const [END, FILE] = [0, 1];
@@ -32,6 +33,23 @@ export async function hasEnd(file) {
     }
     throw failure;
   }
+}
+
+/**
+ * Lets the browser download a backup straight into a file, of any size. The browser would not show why the node
+ * rejects a request, so the page asks first.
+ * @returns false if the request needs a token
+ */
+export async function linkBackup(path, signal) {
+  if (shown() === null) {
+    await (await send('GET', path, { signal, patience: 0 })).body.cancel();
+  }
+  // That request may have led to a sign-in.
+  if (shown() !== null) {
+    return false;
+  }
+  h('a', { href: path, download: '' }).click();
+  return true;
 }
 
 /** A response began, but no complete file came of it. */

@@ -1,6 +1,6 @@
 // What the nodes know of their backups, and a backup to take along.
 
-import { CutOff, saveBackup } from './backup-file.js';
+import { CutOff, linkBackup, saveBackup } from './backup-file.js';
 import { command, field, h, keyed, notice, setText } from './dom.js';
 import { bytes, duration, moment, number } from './format.js';
 import { outcomeBox } from './notices.js';
@@ -167,6 +167,10 @@ export function mount(root) {
     setText(received, 'The node is preparing the backup.');
     try {
       const path = `/v1/snapshot${asked.size > 0 ? `?${asked}` : ''}`;
+      if (await linkBackup(path, running.signal)) {
+        said.tell(notice('good', 'The backup is being downloaded by the browser.'));
+        return;
+      }
       const { name, size } = await saveBackup(path, running.signal, count =>
         setText(received, `Received ${bytes(count)}.`),
       );
