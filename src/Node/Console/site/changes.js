@@ -43,7 +43,12 @@ export function mount(root, { query }) {
   });
   const hidden = query.get('hide')?.split(',') ?? [];
   const kinds = ['insert', 'update', 'delete'].map(name =>
-    h('label', { class: 'inline' }, h('input', { type: 'checkbox', name, checked: !hidden.includes(name) }), ` ${name}`),
+    h(
+      'label',
+      { class: 'inline' },
+      h('input', { type: 'checkbox', name, checked: !hidden.includes(name) }),
+      ` ${name}`,
+    ),
   );
   const toggle = h(
     'button',
@@ -264,7 +269,7 @@ export function mount(root, { query }) {
       said.tell(notice('warn', `There is no table ${visible(name)}. Its changes appear here once it is created.`));
     }
     recheck = setTimeout(async () => {
-      const path = `/v1/changes?${new URLSearchParams({ table: name })}`;
+      const path = `/v1/changes?${new URLSearchParams({ table: name, prefix: prefix.value })}`;
       const now = await send('HEAD', path, { signal }).catch(() => answer);
       if (!signal.aborted) {
         noteAbsence(name, now, signal);

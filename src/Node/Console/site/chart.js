@@ -73,7 +73,7 @@ export class Chart {
     set(this.#svg, 'viewBox', `0 0 ${inner} ${HEIGHT}`);
     this.#axes(inner, most, x, y, now);
     this.#series.forEach((each, at) => set(this.#lines[at], 'd', path(shown, each.of, x, y)));
-    this.#read(shown, x, from);
+    this.#read(shown, x);
   }
 
   #axes(inner, most, x, y, now) {
@@ -90,7 +90,7 @@ export class Chart {
   }
 
   /** The values under the pointer, or the newest. */
-  #read(shown, x, from) {
+  #read(shown, x) {
     const picked = this.#at === null ? null : shown.reduce((best, sample) =>
       (best && Math.abs(x(best.at) - this.#at) <= Math.abs(x(sample.at) - this.#at) ? best : sample), null);
     const sample = picked ?? shown.at(-1);

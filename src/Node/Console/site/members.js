@@ -20,9 +20,7 @@ export const title = 'Members';
 export function mount(root) {
   const page = lifetime();
   const body = h('tbody');
-  const best = button('Hand over to the best follower …', () =>
-    perform(() => state.leader && handOver(null, listed)),
-  );
+  const best = button('Hand over to the best follower …', () => perform(() => state.leader && handOver(null, listed)));
   const [id, url, peer] = ['new-id', 'new-url', 'new-peer'].map(name =>
     h('input', { id: name, required: true, autocomplete: 'off', spellcheck: 'false' }),
   );

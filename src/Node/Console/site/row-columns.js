@@ -18,8 +18,7 @@ export function columnsOf(rows, asked, definition, indexes) {
   const names = definition.columns?.map(column => column.name) ?? [
     ...new Set(rows.flatMap(row => [...(row.node?.members?.keys() ?? [])])),
   ];
-  const isWhole =
-    asked.table === 'kv' || names.length === 0 || (!definition.columns && names.length > MOST_GUESSED);
+  const isWhole = asked.table === 'kv' || names.length === 0 || (!definition.columns && names.length > MOST_GUESSED);
   const isNumber = name =>
     rows.every(row => ['number', 'null', undefined].includes(row.node?.members?.get(name)?.type));
   const isTime = name => definition.columns?.some(column => column.name === name && wordOf(column) === 'time');
@@ -31,9 +30,7 @@ export function columnsOf(rows, asked, definition, indexes) {
           name: 'Value',
           class: 'value whole',
           cell: row =>
-            row.value64 === undefined
-              ? valueOf(row.node)
-              : muted(`${bytes(atob(row.value64).length)} of binary data`),
+            row.value64 === undefined ? valueOf(row.node) : muted(`${bytes(atob(row.value64).length)} of binary data`),
         },
       ]
     : names.map(name => ({

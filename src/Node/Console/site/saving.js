@@ -48,11 +48,7 @@ export function rowWriter(view) {
       // The read before a write is the first to meet a key or a token that the node rejects.
       const cause = failure.status < 500 ? `${failure.problem.title}: ` : 'The row can’t be read. ';
       tell(
-        notice(
-          'bad',
-          h('p', {}, h('strong', {}, cause), `${failure.message}.`),
-          h('p', {}, 'Nothing was changed.'),
-        ),
+        notice('bad', h('p', {}, h('strong', {}, cause), `${failure.message}.`), h('p', {}, 'Nothing was changed.')),
       );
     } finally {
       isBusy = false;

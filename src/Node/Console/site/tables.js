@@ -40,11 +40,7 @@ export function mount(root) {
         name: 'Actions',
         class: 'acts',
         cell: table => [
-          h(
-            'a',
-            { class: 'button', href: hashOf('table', table.name), 'aria-label': `${verb}: ${table.name}` },
-            verb,
-          ),
+          h('a', { class: 'button', href: hashOf('table', table.name), 'aria-label': `${verb}: ${table.name}` }, verb),
           may('admin') && !table.builtIn && action('Drop …', table.name, () => drop(table), true),
         ],
       },
@@ -76,12 +72,11 @@ export function mount(root) {
     const current = () => list.items.find(table => table.name === name);
     show();
     if (
-      await confirm(
-        `Drop the table ${name}?`,
-        () => lossOf(current()),
-        'Drop the table',
-        { danger: true, typed: name, run: raftctl('table drop', name) },
-      )
+      await confirm(`Drop the table ${name}?`, () => lossOf(current()), 'Drop the table', {
+        danger: true,
+        typed: name,
+        run: raftctl('table drop', name),
+      })
     ) {
       await page.write(async () => {
         await exact('DELETE', tablePath(name), {
