@@ -37,7 +37,7 @@ public sealed class Pictures
     public async Task Of_every_view()
     {
         await using var stage = await Stage.OpenAsync();
-        await Tour.FillAsync(stage, withSites: false);
+        await Tour.FillAsync(stage);
         foreach (var view in Tour.Views)
         {
             await Tour.ShowAsync(stage, view);
@@ -63,7 +63,7 @@ public sealed class Pictures
     public async Task For_the_manual()
     {
         await using var stage = await Stage.OpenAsync(options: new() { ColorScheme = ColorScheme.Light });
-        await Tour.FillAsync(stage);
+        await Tour.FillAsync(stage, withSites: false);
         foreach (var (name, height) in new[] { ("columns", 680), ("history", 1000), ("conflicts", 900) })
         {
             await stage.Page.SetViewportSizeAsync(1280, height);
