@@ -58,7 +58,8 @@ export function siteFindings(add, { items, unlinked, unshared = [], backlogLimit
 
 /** @param subscriptions the response to `GET /v1/subscriptions` */
 export function subscriptionFindings(add, { items }) {
-  for (const { name, state, reason, failingSeconds, lastFailure, lag, held, dead, replaying } of items) {
+  for (const item of items) {
+    const { name, definition, state, reason, failingSeconds, lastFailure, lag, held, dead, replaying } = item;
     const found = (level, id, what, todo, verb) =>
       add(
         level,
@@ -68,7 +69,10 @@ export function subscriptionFindings(add, { items }) {
         raftctl(`subscription ${verb}`, name),
       );
     if (state === 'lost') {
-      const todo = 'Replay it with --from 0 for all rows, or with --from now.';
+      const todo =
+        String(definition?.on) === 'expire'
+          ? 'Replay it with --from and the oldest revision that it accepts.'
+          : 'Replay it with --from 0 for all rows, or with --from now.';
       found('critical', 'state', `has lost the history that it needs, and delivers nothing: ${reason}`, todo, 'replay');
     } else if (state === 'paused') {
       found('warning', 'state', `is paused: ${reason}`, 'It retains history until it is resumed.', 'resume');
