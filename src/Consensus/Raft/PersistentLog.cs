@@ -310,11 +310,13 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         lock (_termLock)
         {
             var continues = previous == new LogPosition(_log.LastIndex, term) && _log.TermAt(previous.Index) == term;
-            return continues && _votes.Term == term ? StoreAsync(entries, previous.Index + entries.Length) : null;
+            return continues && _votes.Term == term
+                ? new ValueTask(StoreAsync(entries, previous.Index + entries.Length))
+                : null;
         }
     }
 
-    private async ValueTask StoreAsync(LogEntry[] received, long last)
+    private async Task StoreAsync(LogEntry[] received, long last)
     {
         foreach (var entry in received)
         {

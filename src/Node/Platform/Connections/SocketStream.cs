@@ -126,7 +126,7 @@ internal sealed class SocketStream : Stream
     private static IOException Broken(Exception cause) =>
         new(cause is SocketException ? cause.Message : "the connection was closed", cause);
 
-    private Task WriteOnOwnThreadAsync(ReadOnlyMemory<byte> bytes) =>
+    private Task<int> WriteOnOwnThreadAsync(ReadOnlyMemory<byte> bytes) =>
         OwnThread.RunAsync(() => Send(bytes.Span, waits: true));
 
     /// <summary>Returns how many bytes it has sent.</summary>
