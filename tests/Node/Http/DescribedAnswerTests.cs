@@ -76,6 +76,7 @@ public sealed class DescribedAnswerTests
         await CheckTroubleAsync();
         await CheckSubscriptionsAsync();
         await CheckExpiryAsync();
+        await CheckReplayAsync();
         await CheckSignInAsync();
 
         Assert.True(_faults.Count == 0, string.Join('\n', _faults));
@@ -226,6 +227,22 @@ public sealed class DescribedAnswerTests
         await CheckAsync(node, new("200", "POST", "/v1/subscriptions/e/take?wait=1m"));
         await CheckAsync(node, new("200", "GET", "/v1/changes?from=1&op=expire&wait=1m"));
         await CheckAsync(node, new("200", "GET", "/v1/tables/kv/history/a"));
+    }
+
+    private async Task CheckReplayAsync()
+    {
+        const string Path = Features.Subscriptions.TestWorker.Path;
+        await using var node = await ApiTour.StartAsync();
+        Features.Subscriptions.TestWorker.DateChanges(node);
+        await CheckAsync(node, new("201", "PUT", Path, """{"prefix":"fails","retries":[]}"""));
+        await node.PutAsync("fails", "1");
+        await Features.Subscriptions.TestWorker.FailAsync(
+            node,
+            new((await CheckAsync(node, new("200", "POST", $"{Path}/take?wait=1m"))).Json)
+        );
+        await Features.Subscriptions.TestWorker.AwaitStatusAsync(node, "dead", "1");
+        await CheckAsync(node, new("200", "POST", $"{Path}/replay", """{"dead":true}"""));
+        await CheckAsync(node, new("200", "GET", Path));
     }
 
     private async Task<Answer> CheckAsync(TestNode node, ApiTour.Step step)

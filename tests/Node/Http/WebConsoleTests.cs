@@ -161,6 +161,8 @@ public sealed partial class WebConsoleTests
             var hosts = Host()
                 .Matches(text)
                 .Select(match => match.Value)
+                // A workbook's XML namespaces, which nobody requests.
+                .Where(host => (name, host) is not ("workbook.js", "http://schemas.openxmlformats.org"))
                 .Where(host => host is not ("http://www.w3.org" or "http://127.0.0.1"));
             Assert.True(!hosts.Any(), $"{name}: {string.Join(", ", hosts)}");
             Assert.InRange(text.AsSpan().Count('\n'), 1, 400);
