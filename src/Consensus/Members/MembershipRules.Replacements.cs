@@ -1,3 +1,7 @@
+#if CHAOS
+using RaftCluster.StateMachine;
+#endif
+
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <content>
