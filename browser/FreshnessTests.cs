@@ -49,15 +49,7 @@ public sealed class FreshnessTests
         await stage.ShowAsync(stage.Leader, "row/users/ann");
         await Expect(page.Locator("#outcome")).ToContainTextAsync("There is no such row");
         await stage.PressAsync("Show the history");
-        var dropped = await Stage.RaftctlAsync(
-            "table",
-            "drop-column",
-            "users",
-            "town",
-            "--yes",
-            "-e",
-            stage.Leader.Url
-        );
+        var dropped = await Stage.RaftctlAsync("table", "drop-column", "users", "town", "-e", stage.Leader.Url);
         Assert.True(dropped.Code == 0, dropped.Output);
 
         await page.GetByRole(AriaRole.Button, new() { Name = "Bring back" }).ClickAsync();

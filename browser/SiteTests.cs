@@ -19,7 +19,6 @@ public sealed class SiteTests
 
         await page.Locator("#value").FillAsync("""{"items":["tea"]}""");
         await page.GetByRole(AriaRole.Button, new() { Name = "Save" }).ClickAsync();
-        await stage.PressAsync("Save it");
         await Assertions.Expect(page.Locator(".facts")).ToContainTextAsync("Version2");
 
         await page.GetByRole(AriaRole.Link, new() { Name = "Sites" }).ClickAsync();

@@ -47,7 +47,7 @@ public sealed class UnaskedChangeTests
     }
 
     [Fact]
-    public async Task Shared_row_that_may_be_on_another_sites_lease_is_saved_after_a_yes()
+    public async Task Shared_row_without_an_expiry_is_saved_without_a_question()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);
         await stage.SendAsync(HttpMethod.Put, "/v1/sites/eu", """{"own":true}""");
@@ -59,10 +59,8 @@ public sealed class UnaskedChangeTests
         await stage.Page.Locator("#value").FillAsync("""{"by":"ada"}""");
         await stage.PressAsync("Save");
 
-        await Expect(stage.Page.Locator("dialog")).ToContainTextAsync("takes it off the lease");
-        Assert.Equal("{}", await stage.ReadAsync("/v1/tables/seats/rows/7"));
-        await stage.PressAsync("Save it");
         await stage.SaysAsync("Saved");
+        Assert.Equal("""{"by":"ada"}""", await stage.ReadAsync("/v1/tables/seats/rows/7"));
         stage.NothingIsWrong();
     }
 }
