@@ -100,7 +100,7 @@ public sealed partial class ClusterTests
             .ToContainTextAsync($"{stage.Follower.Id}, which this page queries, does not respond any more.");
         await Assertions
             .Expect(stage.Page.Locator("#where"))
-            .ToHaveTextAsync(new Regex($"{stage.Follower.Id} does not respond; as of ..:..:.., \\d+ s ago"));
+            .ToHaveTextAsync(new Regex($"{stage.Follower.Id} does not respond; as of ..:..:.. UTC, \\d+ s ago"));
         await Assertions.Expect(stage.Page.Locator("body")).ToHaveClassAsync("old");
         await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
         stage.NothingIsWrong();
