@@ -7,7 +7,7 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Sites;
 
 /// <summary>
-/// What the head of a page tells one site about this site's shared tables. It is built again only when a definition, a
+/// Describes this site's shared tables to one site, in a page's head. It is built again only when a definition, a
 /// lineage or the list of copied tables has changed, so that a page costs nothing for the tables that it leaves alone.
 /// Immutable.
 /// </summary>
