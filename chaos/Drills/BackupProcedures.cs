@@ -7,7 +7,7 @@ internal static class BackupProcedures
 {
     private const string Saving = "backup.md#saving";
     private const string Restoring = "backup.md#restoring";
-    private const string RowsLater = "leaderless-repair.md#backups-of-sharded-tables";
+    private const string RowsLater = "../replicate/leaderless-repair.md#backups-of-sharded-tables";
     private const string Undoing = "backup.md#undoing-a-wrong-write-or-delete";
 
     public static IReadOnlyList<Procedure> All { get; } =

@@ -3,11 +3,11 @@ namespace RaftCluster.Chaos.Drills;
 /// <summary>The procedures of <c>leaderless-repair.md</c> that need no restore or recovery.</summary>
 internal static class LeaderlessProcedures
 {
-    private const string Equal = "leaderless-repair.md#how-replicas-stay-equal";
-    private const string LostDisks = "leaderless-repair.md#lost-disks";
-    private const string Majority = "leaderless-repair.md#a-majority-of-the-disks-is-lost";
-    private const string Outdated = "leaderless-repair.md#an-outdated-data-directory";
-    private const string Quarantined = "leaderless-repair.md#quarantined-rows";
+    private const string Equal = "../replicate/leaderless-repair.md#how-replicas-stay-equal";
+    private const string LostDisks = "../replicate/leaderless-repair.md#lost-disks";
+    private const string Majority = "../replicate/leaderless-repair.md#a-majority-of-the-disks-is-lost";
+    private const string Outdated = "../replicate/leaderless-repair.md#an-outdated-data-directory";
+    private const string Quarantined = "../replicate/leaderless-repair.md#quarantined-rows";
 
     /// <summary>A table of their own, for a row that only one disk has.</summary>
     private const string Lone = "/v1/tables/lone";
@@ -35,7 +35,7 @@ internal static class LeaderlessProcedures
         _ = await host.RunAsync($"rm -r {ReplicaOf(host)} && mv {copy} {ReplicaOf(host)}");
         host.Start();
 
-        var probe = drill.Page("leaderless-repair.md#load-balancers")["/readyz?"];
+        var probe = drill.Page("../replicate/leaderless-repair.md#load-balancers")["/readyz?"];
         await drill.UntilAsync(
             $"{host} passes {probe}",
             async () => (await drill.Api.SendAsAsync(token: null, "GET", host.Url + probe.Text)).Problem

@@ -79,7 +79,7 @@ internal sealed class OtherSite(Drill drill)
     {
         if (await IncarnationAsync() != _incarnation)
         {
-            _ = drill.Page("site-recovery.md#a-restored-site")["raftctl site add"];
+            _ = drill.Page("../replicate/site-recovery.md#a-restored-site")["raftctl site add"];
             await LinkAsync();
         }
 

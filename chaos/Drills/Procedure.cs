@@ -22,11 +22,11 @@ internal sealed record Procedure(string Name, string[] Sections, Func<Drill, Tas
         "members.md",
         "autopilot.md",
         "upgrade.md",
-        "leaderless-repair.md",
+        "../replicate/leaderless-repair.md",
         "backup.md",
         "archive.md",
         "damage.md",
-        "site-recovery.md",
+        "../replicate/site-recovery.md",
     ];
 
     public static IReadOnlyList<Procedure> All { get; } =

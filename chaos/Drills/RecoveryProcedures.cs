@@ -5,7 +5,7 @@ internal static class RecoveryProcedures
 {
     private const string Loss = "backup.md#permanent-loss-of-a-majority";
     private const string Joining = "backup.md#letting-the-other-nodes-join";
-    private const string Afterwards = "leaderless-repair.md#after-raftctl-recover";
+    private const string Afterwards = "../replicate/leaderless-repair.md#after-raftctl-recover";
     private const string Volumes = "backup.md#three-volumes-that-were-taken-seconds-apart";
 
     public static IReadOnlyList<Procedure> All { get; } =

@@ -5,9 +5,9 @@ namespace RaftCluster.Chaos.Regions;
 /// <summary>The procedures of <c>regions.md</c>, apart from those of an <see cref="Outage"/>.</summary>
 internal static class FailoverProcedures
 {
-    private const string Planned = "regions.md#planned-failover";
-    private const string Loss = "regions.md#permanent-loss-of-a-region";
-    private const string Standby = "regions.md#while-a-site-is-a-standby";
+    private const string Planned = "../replicate/regions.md#planned-failover";
+    private const string Loss = "../replicate/regions.md#permanent-loss-of-a-region";
+    private const string Standby = "../replicate/regions.md#while-a-site-is-a-standby";
 
     public static IReadOnlyList<Procedure> All { get; } =
     [

@@ -8,7 +8,7 @@ namespace RaftCluster.Chaos.Regions;
 /// </summary>
 internal sealed class Outage
 {
-    public const string Emergency = "regions.md#emergency-failover";
+    public const string Emergency = "../replicate/regions.md#emergency-failover";
 
     /// <summary>The name of the procedure in which a region dies.</summary>
     public const string Death = "region-outage";

@@ -71,7 +71,10 @@ internal sealed class Region(Drill drill, string name, int number)
     /// <summary>Repeats <c>site list</c> until it exits with that code, and prints those words.</summary>
     public Task AwaitLinksAsync(int exitCode, string words = "")
     {
-        var list = drill.Page("site-recovery.md#watching-the-links")["raftctl site list"] with { ExitCode = null };
+        var list = drill.Page("../replicate/site-recovery.md#watching-the-links")["raftctl site list"] with
+        {
+            ExitCode = null,
+        };
         return drill.UntilAsync(
             $"'{list}' exits with {exitCode} at {name}, and prints '{words}'",
             async () =>

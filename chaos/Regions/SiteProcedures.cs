@@ -5,11 +5,11 @@ namespace RaftCluster.Chaos.Regions;
 /// <summary>The procedures of <c>site-recovery.md</c> that concern a whole site.</summary>
 internal static class SiteProcedures
 {
-    private const string Comparing = "site-recovery.md#comparing-the-rows";
-    private const string Restored = "site-recovery.md#a-restored-site";
-    private const string NewerDisk = "site-recovery.md#the-newer-disk-returns";
-    private const string LostHome = "site-recovery.md#a-home-is-restored-or-lost";
-    private const string Moving = "site-recovery.md#moving-the-rows-to-an-empty-cluster";
+    private const string Comparing = "../replicate/site-recovery.md#comparing-the-rows";
+    private const string Restored = "../replicate/site-recovery.md#a-restored-site";
+    private const string NewerDisk = "../replicate/site-recovery.md#the-newer-disk-returns";
+    private const string LostHome = "../replicate/site-recovery.md#a-home-is-restored-or-lost";
+    private const string Moving = "../replicate/site-recovery.md#moving-the-rows-to-an-empty-cluster";
 
     public static IReadOnlyList<Procedure> All { get; } =
     [

@@ -5,9 +5,9 @@ namespace RaftCluster.Chaos.Regions;
 /// <summary>The procedures of <c>site-recovery.md</c> that concern one shared table.</summary>
 internal static class TableProcedures
 {
-    private const string Restarts = "site-recovery.md#restarts-of-a-whole-site";
-    private const string Returning = "site-recovery.md#a-site-returns-to-a-table";
-    private const string Recreated = "site-recovery.md#a-table-was-re-created";
+    private const string Restarts = "../replicate/site-recovery.md#restarts-of-a-whole-site";
+    private const string Returning = "../replicate/site-recovery.md#a-site-returns-to-a-table";
+    private const string Recreated = "../replicate/site-recovery.md#a-table-was-re-created";
 
     /// <summary>A table that only these procedures write.</summary>
     private const string Table = "items";

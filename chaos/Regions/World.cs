@@ -12,7 +12,7 @@ namespace RaftCluster.Chaos.Regions;
 /// </summary>
 internal sealed class World : IAsyncDisposable
 {
-    public const string Prepare = "regions.md#prepare";
+    public const string Prepare = "../replicate/regions.md#prepare";
 
     /// <summary>The name of the token with which applications write.</summary>
     public const string AppToken = "app";

@@ -39,7 +39,7 @@ async function checkDocuments (cluster, server, origin) {
   await cluster.request('PUT', '/v1/tables/notes', {})
   const { token } = await cluster.request('PUT', '/v1/tokens/ada', { role: 'write', on: ['notes/team/'] })
   const address = (await cluster.leaderUrl()).replace('http', 'ws')
-  const blocks = blocksOf('docs/develop/documents.md', 'js').map(code => code.replace('wss://raft.example', address))
+  const blocks = blocksOf('docs/replicate/documents.md', 'js').map(code => code.replace('wss://raft.example', address))
   const [[inNode], [opening, ...later]] = [true, false]
     .map(isForNode => blocks.filter(code => code.includes('WebSocketPolyfill') === isForNode))
   assert.equal(blocks.length, 2 + later.length)

@@ -13,7 +13,7 @@ public sealed class RegionsPageTests
         await using var eu = await TestCluster.StartAsync(3, "--site", "eu", "--election-timeout", "5s");
         await using var us = await TestCluster.StartAsync(3, "--site", "us", "--election-timeout", "5s");
         await using var shell = new PageShell(eu);
-        var lines = Page.Read("docs/operate/regions.md")
+        var lines = Page.Read("docs/replicate/regions.md")
             .Blocks()
             .Where(block => block.Runner == nameof(RegionsPageTests))
             .SelectMany(block => block.Lines())

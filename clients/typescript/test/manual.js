@@ -95,7 +95,7 @@ async function runOffline(place, client) {
   try {
     await collection.bulkInsert([{ id: 'jam', title: 'Jam' }, { id: 'wrong', title: NaN }])
     const variables = { client, collection, keep: doc => kept.push(doc.id) }
-    const { replication } = await run(place, 'docs/develop/offline.md', { variables, results: ['replication'] })
+    const { replication } = await run(place, 'docs/replicate/offline.md', { variables, results: ['replication'] })
     await replication.awaitInSync()
     assert.deepEqual([(await client.table('todos').get('ada/jam')).value, kept], [{ title: 'Jam' }, ['wrong']])
   } finally {

@@ -99,7 +99,7 @@ internal static class ReplicaChecks
                     + (
                         node.View.Status?.Disk is { Aside: > 0 }
                             ? "If it has a quarantined directory leaderless.damaged-*, that may have the only copy of "
-                                + "rows: see docs/operate/leaderless-repair.md for how to merge it. "
+                                + "rows: see docs/replicate/leaderless-repair.md for how to merge it. "
                             : ""
                     )
                     + "If a majority of the disks is lost, run 'raftctl table compare TABLE --accept-loss'."

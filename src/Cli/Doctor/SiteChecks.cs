@@ -61,7 +61,7 @@ internal static class SiteChecks
                 Check,
                 Node: null,
                 FailoverPlan.StateOf(one),
-                "See docs/operate/regions.md"
+                "See docs/replicate/regions.md"
             ))
         );
         if (sites.Conflicts > 0)

@@ -24,7 +24,7 @@ public sealed class FailoverStateTests
     [Fact]
     public void Manual_says_how_each_system_table_fails_over()
     {
-        var rows = File.ReadLines(Path.Combine(Repository.Root, "docs/operate/regions.md"))
+        var rows = File.ReadLines(Path.Combine(Repository.Root, "docs/replicate/regions.md"))
             .Select(static line => line.Split('|', StringSplitOptions.TrimEntries))
             .Where(static cells => cells is [_, _, _, "moves" or "reported" or "rejected", _, _])
             .SelectMany(static cells => cells[2].Split('`'));

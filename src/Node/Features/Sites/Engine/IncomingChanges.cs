@@ -161,7 +161,7 @@ internal static partial class IncomingChanges
             throw new LinkException(
                 LinkReason.Clock,
                 $"the remote site has a write to {table} whose timestamp is centuries ahead: a clock is or was "
-                    + "wrong. Follow 'A clock was far ahead' in docs/operate/site-recovery.md"
+                    + "wrong. Follow 'A clock was far ahead' in docs/replicate/site-recovery.md"
             );
         }
     }
