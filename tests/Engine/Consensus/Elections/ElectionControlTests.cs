@@ -38,6 +38,8 @@ public sealed class ElectionControlTests
     public async Task Leader_can_be_forgotten_on_a_machine_that_has_just_booted()
     {
         await using var cluster = await ScriptedCluster.LeadAsync(3);
+        // A leader would count each of its own heartbeats as contact.
+        await cluster.HearOfNewLeaderAsync(cluster.LastIndex, payload: null, isCommitted: false);
         var up = TimeSpan.FromMilliseconds(Math.Min(Environment.TickCount64, int.MaxValue / 2));
         ElectionControl.Restore(cluster.Raft, up * 2);
 
