@@ -389,7 +389,7 @@ public sealed partial class LeaseKeeperTests
         {
             Store = RowStore.Open(Path.Combine(_folder.Path, "rows"));
             var member = TestNode.Members(1)[0];
-            Consensus = new TestConsensus(member, [member], Store, Time);
+            Consensus = new TestConsensus(member, [member], Store, Time) { ShowsCheckpoints = true };
             Keeper = new LeaseService(Consensus, Store, Time, failed => Assert.Fail(failed.Message));
             Store.LeaseListener = Keeper;
             Consensus.Proposing = one => Interlocked.Increment(ref IsCheckpoint(one) ? ref _checkpoints : ref _writes);

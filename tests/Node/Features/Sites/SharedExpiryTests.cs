@@ -329,6 +329,7 @@ public sealed class SharedExpiryTests
         new(site.Self, [site.Self], site.Store, machine)
         {
             Clock = clock,
+            ShowsCheckpoints = true,
             Answer = static _ => new Proposal.NotLeader(),
         };
 }

@@ -50,6 +50,12 @@ internal sealed partial class TestConsensus(
     /// <summary>Is shown each transaction that is proposed.</summary>
     public Action<ReadOnlyMemory<byte>>? Proposing { get; set; }
 
+    /// <summary>
+    /// Whether the checkpoints of leases count in <see cref="Proposed"/> and reach the hooks of proposals. By default
+    /// they don't, because they come at any time while a lease exists.
+    /// </summary>
+    public bool ShowsCheckpoints { get; init; }
+
     /// <summary>Whether a durable-everywhere write gets there.</summary>
     public bool EveryVoterHasIt { get; set; } = true;
 
@@ -245,14 +251,34 @@ internal sealed partial class TestConsensus(
                 return new Proposal.NotLeader();
             }
 
-            proposal = Commit(transaction, durability, origin);
+            proposal = Commit(transaction, durability, origin, isCounted: true);
         }
 
         await (AfterProposal?.Invoke() ?? Task.CompletedTask);
         return proposal;
     }
 
-    private Proposal Commit(ReadOnlyMemory<byte> transaction, Durability durability, ProposalOrigin? origin)
+    public async ValueTask<bool> TryCommitAheadAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation)
+    {
+        if (ShowsCheckpoints)
+        {
+            return await ProposeAsync(transaction, Durability.Quorum, cancellation) is Proposal.Done;
+        }
+
+        await Task.Yield();
+        lock (_applying)
+        {
+            return Leadership.Role == Role.Leader
+                && Commit(transaction, Durability.Quorum, origin: null, isCounted: false) is Proposal.Done;
+        }
+    }
+
+    private Proposal Commit(
+        ReadOnlyMemory<byte> transaction,
+        Durability durability,
+        ProposalOrigin? origin,
+        bool isCounted
+    )
     {
         var needed = EntryCodec.FormatOf(transaction.Span);
         if (needed > Math.Max(EntryFormats.Floor, StateVersion))
@@ -266,7 +292,7 @@ internal sealed partial class TestConsensus(
             return refusal;
         }
 
-        Proposed++;
+        Proposed += isCounted ? 1 : 0;
         var entry = Compose([transaction], origin is null ? [] : [new AttemptTag(0, origin.Attempt, origin.Part)]);
         var index = _log.Count + 1;
         var outcome = Apply(index, Leadership.Term, entry)[0];
