@@ -159,6 +159,15 @@ internal static class DoctorCommand
             terminal.Canvas.Write(table);
         }
 
+        // These are outside the table, which would break a long path into lines.
+        var pages = examination
+            .Findings.Where(finding => all || finding.Severity > Severity.Good)
+            .SelectMany(static finding => Manual.PagesIn(finding.Do, AppContext.BaseDirectory));
+        foreach (var page in pages.Distinct())
+        {
+            terminal.Out.WriteLine($"Read {page}");
+        }
+
         if (terminal.IsInteractive)
         {
             foreach (var node in nodes.Where(node => node.View.Status?.Disk is { Total: > 0 }))

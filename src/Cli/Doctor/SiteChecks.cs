@@ -50,9 +50,7 @@ internal static class SiteChecks
                 )
             )
         );
-        findings.AddRange(
-            sites.Warnings.Select(static warning => Warning(warning, "See docs/replicate/known-issues.md"))
-        );
+        findings.AddRange(sites.Warnings.Select(static warning => Warning(warning, "See docs/known-issues.md")));
         findings.AddRange(OfHeldTables(sites));
         findings.AddRange(sites.Unshared.Select(OfEndedSharing));
         findings.AddRange(
