@@ -13,13 +13,17 @@ internal static class Raftctl
         // Accept the common forms 'raftctl help put' and 'raftctl version'.
         args = args switch
         {
+            ["help", "all"] => ["--help", "all"],
             ["help", .. var about] => [.. about, "--help"],
             ["version"] => ["--version"],
             _ => args,
         };
+        // The parser would take the 'all' of '--help all' for a key or a name.
+        var fullHelp = args is [.., "--help" or "-h" or "-?", "all"] && !args.Contains("--");
+        args = fullHelp ? args[..^1] : args;
         // A shell's tab completion calls raftctl with the directive [suggest].
         var completes = args is [var first, ..] && first.StartsWith("[suggest", StringComparison.Ordinal);
-        var root = Root(terminal, completes);
+        var root = Root(terminal, completes, fullHelp);
         string? wrongOption = null;
         var words = completes ? args : OptionWords.Disambiguate(root, args, out wrongOption);
         var parsed = root.Parse(words, Grammar);
@@ -64,7 +68,7 @@ internal static class Raftctl
         return await parsed.InvokeAsync(configuration, cancellation);
     }
 
-    internal static RootCommand Root(Terminal terminal, bool completes = false)
+    internal static RootCommand Root(Terminal terminal, bool completes = false, bool fullHelp = false)
     {
         var globals = new GlobalOptions();
         var root = new RootCommand("Runs and manages a RaftCluster, and reads and writes its data.")
@@ -130,7 +134,7 @@ internal static class Raftctl
         var help = root.Options.OfType<System.CommandLine.Help.HelpOption>().Single();
         help.Aliases.Remove("/h");
         help.Aliases.Remove("/?");
-        ExampleHelp.Extend(root, terminal);
+        ExampleHelp.Extend(root, terminal, fullHelp);
         EmptyNames.RejectIn(root);
         IdempotencyKeyOption.Extend(root, path: "");
         // The help lists an argument's completions too, and must not ask a cluster for them.

@@ -112,7 +112,7 @@ def missing(kind, present):
 def commands(raftctl, *words):
     name, section = " ".join(["raftctl", *words]), ""
     yield name
-    for line in run(raftctl, *words, "--help").stdout.splitlines():
+    for line in run(raftctl, *words, "--help", "all").stdout.splitlines():
         if re.match(r"\S.*:$", line):
             section = line[:-1]
         elif section == "Usage":

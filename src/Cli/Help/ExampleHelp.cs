@@ -7,12 +7,13 @@ using System.Text.RegularExpressions;
 namespace RaftCluster.Cli;
 
 /// <summary>Writes a command's <c>--help</c>: what is its own first, and then where to find the rest.</summary>
-internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter output) : SynchronousCommandLineAction
+internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter output, bool full)
+    : SynchronousCommandLineAction
 {
-    internal static void Extend(RootCommand root, Terminal terminal)
+    internal static void Extend(RootCommand root, Terminal terminal, bool full)
     {
         var help = root.Options.OfType<HelpOption>().Single();
-        help.Action = new ExampleHelp((HelpAction)help.Action!, terminal.Out);
+        help.Action = new ExampleHelp((HelpAction)help.Action!, terminal.Out, full);
     }
 
     /// <inheritdoc/>
@@ -25,7 +26,7 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
         var command = parseResult.CommandResult.Command;
         if (command is RootCommand)
         {
-            Overview.Write(command, output);
+            Overview.Write(command, output, full);
             return ExitCodes.Ok;
         }
 
@@ -44,13 +45,14 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
             }
         }
 
+        var path = PathOf(parseResult.CommandResult);
+        var hidden = full ? [] : ReplicationHelp.HideIn(command, path);
         var globals = parseResult.RootCommandResult.Command.Options.Where(static option => option.Recursive).ToList();
         globals.ForEach(static option => option.Hidden = true);
         var sections = Heading().Split(StandardHelp(parseResult));
         string Section(string heading) =>
             Array.Find(sections, text => text.StartsWith(heading, StringComparison.Ordinal))?.TrimEnd() ?? "";
 
-        var path = PathOf(parseResult.CommandResult);
         var usage = Section("Usage:");
         string[] parts =
         [
@@ -64,7 +66,11 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
             Section("Options:") is { Length: > 0 } own
                 ? own + output.NewLine + output.NewLine + GlobalNames(globals)
                 : "Options:" + output.NewLine + GlobalNames(globals),
-            Indented("Examples:", Examples.Of(path) ?? []),
+            Indented(
+                "Examples:",
+                [.. (Examples.Of(path) ?? []).Where(line => !line.Split(' ').Intersect(hidden).Any())]
+            ),
+            hidden.Length > 0 ? $"'raftctl {path} --help all' adds what sites and leaderless tables need." : "",
             ExitCodesOf(path) is { } codes
                 ? Indented("Exit codes:", codes)
                 : "'raftctl exit-codes' lists the exit codes.",
@@ -83,7 +89,7 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
     private string GlobalNames(List<Option> globals)
     {
         return Indented(
-            "  Every command has these options, which 'raftctl --help' explains:",
+            "  Every command has these options, which 'raftctl --help all' explains:",
             [Names(takesValue: true) + " <value>", Names(takesValue: false)]
         );
 

@@ -175,7 +175,7 @@ internal static class Examples
         ["member promote"] = ["raftctl member promote n4"],
         ["member demote"] = ["raftctl member demote n4"],
         ["member move"] = ["raftctl member move n2 --url http://10.0.0.9:8001 --peer 10.0.0.9:7001"],
-        ["member set"] = ["raftctl member set n4 --zone b --weight 200"],
+        ["member set"] = ["raftctl member set n1 --priority 200", "raftctl member set n4 --zone b --weight 200"],
         ["placement"] = ["raftctl placement pause"],
         ["placement pause"] = ["raftctl placement pause"],
         ["placement resume"] = ["raftctl placement resume"],

@@ -2,9 +2,42 @@ using System.CommandLine;
 
 namespace RaftCluster.Cli;
 
-/// <summary>The help of the program itself: one line a command, in groups, within 80 columns.</summary>
+/// <summary>The help of the program itself, within 80 columns: one screen, or one line a command.</summary>
 internal static class Overview
 {
+    private const string Screen = """
+        Commands:
+          up, status                Run a cluster on this machine; show its members
+          get, put, delete, list    Read and write keys
+          add, append, txn          Add to a number or a text; run a transaction
+          table, row, index         Define tables and indexes; write and query rows
+          import, export            Load and save CSV and JSON; copy a running etcd
+          history, undo, compact    List old versions, revert to them, drop them
+          watch, subscription       Follow changes; deliver them to workers and webhooks
+          lock, elect, lease        Coordinate programs
+          member, leader, node      Add and remove members; move the leader; drain
+          token, issuer, cert       Manage tokens, JWT sign-in and certificates
+          backup                    Save, verify and restore backups
+          rolling-restart, upgrade  Restart the nodes in turn; finish an upgrade
+          doctor, top, bundle, log  Find out what is wrong, and what to do
+          failover, recover         Elect a missing leader; recover from a lost quorum
+          context, whoami           Save a cluster's settings; show your permissions
+          completion, exit-codes    Set up a shell; list all exit codes
+        Options:
+          -e, --endpoints <urls>    The nodes (RAFT_ENDPOINTS; default: those of 'up')
+          --token-file <file>       Your token (RAFT_TOKEN_FILE; or set RAFT_TOKEN)
+          --ca <file>               The CAs of the nodes' certificates (RAFT_CA)
+          --json                    Print JSON, for programs
+          -h, --help                After a command: its options and examples
+        """;
+
+    private const string Ending = """
+        Examples:
+          raftctl put greeting hello
+        Exit codes: 0 done, 1 not found, 2 usage, 3 precondition failed, 4 unavailable,
+          5 outcome unknown, 6 rejected, 7 local error, 9 not on every disk yet
+        """;
+
     /// <summary>
     /// The groups, with a summary of each command. A command that no group names is listed after the last group, with
     /// the first sentence of its description.
@@ -83,7 +116,7 @@ internal static class Overview
         ),
     ];
 
-    private const string Ending = """
+    private const string AllOptions = """
         Options:
           -e, --endpoints <urls>  The nodes (RAFT_ENDPOINTS; default: those of 'up')
           --context <name>        A saved context (RAFT_CONTEXT; default: the current)
@@ -97,18 +130,27 @@ internal static class Overview
           --timeout <time>        How long to try, e.g. 500ms or 1m (default: 10s)
           -?, -h, --help          Show help; after a command, its options and examples
           --version               Show the version
-        Examples:
-          raftctl put greeting hello
-        Exit codes: 0 done, 1 not found, 2 usage, 3 precondition failed, 4 unavailable,
-          5 outcome unknown, 6 rejected, 7 local error, 9 not on every disk yet
         """;
 
-    internal static void Write(Command root, TextWriter output)
+    internal static void Write(Command root, TextWriter output, bool full)
+    {
+        output.WriteLine(root.Description);
+        output.WriteLine("Usage: raftctl COMMAND [options]");
+        if (full)
+        {
+            WriteAll(root, output);
+            return;
+        }
+
+        output.WriteLine(Screen);
+        output.WriteLine(Ending);
+        output.WriteLine("'raftctl --help all' adds other options, sites, leaderless tables and devices.");
+    }
+
+    private static void WriteAll(Command root, TextWriter output)
     {
         var commands = root.Subcommands.Where(static command => !command.Hidden).ToList();
         var named = _groups.SelectMany(static group => group.Commands).Select(static line => line.Name).ToHashSet();
-        output.WriteLine(root.Description);
-        output.WriteLine("Usage: raftctl COMMAND [options]");
         output.WriteLine("Commands:");
         foreach (var (title, lines) in _groups)
         {
@@ -124,6 +166,7 @@ internal static class Overview
             output.WriteLine($"  {command.Name, -15}  {FirstSentence(command.Description)}");
         }
 
+        output.WriteLine(AllOptions);
         output.WriteLine(Ending);
     }
 

@@ -30,6 +30,52 @@ public sealed class HelpTests
     }
 
     [Fact]
+    public async Task Help_fits_a_screen_and_has_the_commands_of_one_cluster()
+    {
+        var prompt = new Prompt();
+
+        await prompt.RunAsync("--help");
+
+        Assert.InRange(prompt.Out.TrimEnd().Split('\n').Length, 1, 30);
+        Assert.All(prompt.Lines, line => Assert.InRange(line.Length, 0, 80));
+        var listed = prompt
+            .Lines.SkipWhile(line => line != "Commands:")
+            .TakeWhile(line => line != "Options:")
+            .Skip(1)
+            .SelectMany(line => line.Trim().Split("  ")[0].Split(", "));
+        Assert.Equal(
+            CommandTree.Root().Subcommands.Select(command => command.Name).Order(StringComparer.Ordinal),
+            listed.Concat(["conflict", "device", "placement", "site"]).Order(StringComparer.Ordinal)
+        );
+        Assert.Contains("'raftctl --help all'", prompt.Out, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("row patch", "--sloppy")]
+    [InlineData("row get", "--r <")]
+    [InlineData("table create", "--leaderless")]
+    [InlineData("table", "unshare")]
+    public async Task Only_the_full_help_has_sites_and_leaderless_tables(string path, string word)
+    {
+        var (usual, full) = (new Prompt(), new Prompt());
+
+        Assert.Equal(ExitCodes.Ok, await usual.RunAsync([.. path.Split(' '), "--help"]));
+        Assert.Equal(ExitCodes.Ok, await full.RunAsync([.. path.Split(' '), "--help", "all"]));
+
+        Assert.DoesNotContain(word, usual.Out, StringComparison.Ordinal);
+        Assert.Contains($"'raftctl {path} --help all'", usual.Out, StringComparison.Ordinal);
+        Assert.Contains(word, full.Out, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Command_for_sites_shows_all_of_its_options()
+    {
+        var prompt = new Prompt();
+        await prompt.RunAsync("table", "share", "--help");
+        Assert.Contains("--conflicts <", prompt.Out, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Help_leads_with_the_own_parts_and_only_names_global_options()
     {
         var prompt = new Prompt();

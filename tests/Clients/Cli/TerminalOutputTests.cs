@@ -14,10 +14,10 @@ public sealed class TerminalOutputTests
         """;
 
     [Fact]
-    public async Task Help_has_one_line_a_command_in_70_lines_of_80_columns()
+    public async Task Full_help_has_one_line_a_command_in_70_lines_of_80_columns()
     {
         var (prompt, root) = (new Prompt(), CommandTree.Root());
-        await prompt.RunAsync("--help");
+        await prompt.RunAsync("--help", "all");
 
         Assert.InRange(prompt.Out.TrimEnd().Split('\n').Length, 1, 70);
         Assert.All(prompt.Lines, line => Assert.InRange(line.Length, 0, 80));
