@@ -183,6 +183,8 @@ public sealed class DiskAdmissionTests : IDisposable
         );
         var leader = await cluster.LeaderAsync(Cancellation);
         var follower = cluster.Nodes.First(node => node != leader);
+        // A follower forwards no proposal before its own first handshake with the leader.
+        await follower.Core.Peers.Find(leader.Status.Self.Id)!.Link!.PrepareAsync(Cancellation);
         tight = [.. cluster.Running.Except([leader.Status.Self.Id]).Take(small)];
         await leader.ProposeAsync(Encode(Append("k", 500_000)), Durability.All, Cancellation);
         await leader.ProposeAsync(TestCluster.Put("told", ""), Durability.All, Cancellation);

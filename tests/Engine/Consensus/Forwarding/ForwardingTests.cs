@@ -127,6 +127,8 @@ public sealed class ForwardingTests
         var leader = await cluster.LeaderAsync(Cancellation);
         var follower = cluster.Nodes.First(node => node != leader);
         Assert.Equal(leader.Status.Self.Id, (await follower.WaitForLeaderAsync(Cancellation)).Id);
+        // A follower forwards no proposal before its own first handshake with the leader.
+        await follower.Core.Peers.Find(leader.Status.Self.Id)!.Link!.PrepareAsync(Cancellation);
         return (leader, follower);
     }
 

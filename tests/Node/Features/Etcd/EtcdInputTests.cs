@@ -103,7 +103,8 @@ public sealed class EtcdInputTests : IAsyncLifetime
         await using var silent = await new EtcdClient(_node, ("grpc-timeout", "50m")).OpenAsync("KV/Put");
         Assert.Equal(EtcdStatus.DeadlineExceeded, await silent.EndAsync());
 
-        await using var watch = await new EtcdClient(_node, ("grpc-timeout", "300m")).OpenAsync("Watch/Watch");
+        // A stream's deadline runs on the machine's clock, and the watch must be created before it.
+        await using var watch = await new EtcdClient(_node, ("grpc-timeout", "4S")).OpenAsync("Watch/Watch");
         await watch.SendAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Text("a") } });
         Assert.True((await watch.ReadAsync<WatchResponse>()).Created);
         Assert.Equal(EtcdStatus.DeadlineExceeded, await watch.EndAsync());

@@ -59,6 +59,8 @@ public sealed class LeaderCallTests : IAsyncLifetime
         await Assert.ThrowsAsync<TimeoutException>(() =>
             Task.WhenAny(kept, left).WaitAsync(TimeSpan.FromMilliseconds(300), TestContext.Current.CancellationToken)
         );
+        // Otherwise the old leader would still pass its checkpoints of leases to the new one.
+        _leader.Consensus.LoseLeader();
         _leader.Consensus.IsCutOff = true;
         _follower.Consensus.Lead();
 
