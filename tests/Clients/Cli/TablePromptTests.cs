@@ -143,6 +143,9 @@ public sealed class TablePromptTests : IAsyncLifetime
     [InlineData("watch --table u", "users")]
     public async Task Names_are_completed(string typed, string word)
     {
+        // A completion gives up after two seconds whatever --timeout says, so it gets the virtual clock.
+        _prompt = new Prompt { Endpoints = _prompt.Endpoints };
+
         Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync($"[suggest:{typed.Length}]", typed));
 
         Assert.Contains(word, _prompt.Lines);

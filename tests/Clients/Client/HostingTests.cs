@@ -147,7 +147,12 @@ public sealed class HostingTests
         _ = node.On("GET", "/v1/kv/a", 404);
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
         _ = builder.Configuration.AddInMemoryCollection(
-            new Dictionary<string, string?> { ["Raft:Endpoints:0"] = node.Url, ["Raft:Token"] = "a.old" }
+            new Dictionary<string, string?>
+            {
+                ["Raft:Endpoints:0"] = node.Url,
+                ["Raft:Token"] = "a.old",
+                ["Raft:SilenceTimeout"] = "00:04:00",
+            }
         );
         _ = builder.Services.AddRaftCluster().BindConfiguration("Raft");
         using var host = builder.Build();

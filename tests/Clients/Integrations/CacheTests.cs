@@ -201,6 +201,7 @@ public sealed class CacheTests : NodeTests
             {
                 Handler = handler,
                 Consistency = Consistency.Local,
+                SilenceTimeout = Timeout.InfiniteTimeSpan,
             }
         );
 

@@ -32,6 +32,8 @@ internal sealed class Device : IAsyncDisposable
                 Handler = Wire,
                 FollowLeader = false,
                 Patience = TimeSpan.FromMinutes(2),
+                // Tests count the bytes on the wire, so a slow read must not be sent twice.
+                SilenceTimeout = Timeout.InfiniteTimeSpan,
                 TokenProvider = _ => new(Token),
             }
         );
