@@ -411,9 +411,14 @@ public sealed partial class LeaseKeeperTests
         public static async Task<Leader> StartAsync()
         {
             var leader = new Leader();
+
+            // The keeper asks for the site's id after its first checkpoint step and its first look at the deadlines of
+            // rows. Both follow the load, and must not see the clock that the test sets.
+            var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            leader.Keeper.WaitForSiteId = _ => Task.FromResult(started.TrySetResult());
             leader.Keeper.Start();
             leader.Consensus.Lead();
-            await leader.LeadsAsync();
+            await started.Task.WaitAsync(Cancellation);
             return leader;
         }
 
@@ -453,7 +458,7 @@ public sealed partial class LeaseKeeperTests
 
         public Task EndedAsync(long id) => Keeper.WhenEnded(id).WaitAsync(Cancellation);
 
-        /// <summary>Answers every proposal so, but a checkpoint only if <paramref name="checkpoints"/> is set.</summary>
+        /// <summary>Answers every proposal so, but a checkpoint only with <paramref name="checkpoints"/>.</summary>
         /// <returns>Completes with the first one.</returns>
         public Task Answer(Proposal answer, bool checkpoints = false)
         {

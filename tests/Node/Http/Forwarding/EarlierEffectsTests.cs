@@ -88,6 +88,9 @@ public sealed class EarlierEffectsTests
         await node.SubscribeAsync();
         await node.PutAsync("a", "1");
         await node.StatusAsync();
+
+        // Otherwise the periodic save of the position could depose the node before the request.
+        await node.Subscriptions.SavePositionsAsync(TestContext.Current.CancellationToken);
         node.Consensus.Answer = _ =>
         {
             Depose(node, members[0]);
@@ -109,6 +112,9 @@ public sealed class EarlierEffectsTests
         await using var node = await TestNode.StartAsync(members[1], members);
         node.Consensus.Lead();
         var lease = await GrantAsync(node);
+
+        // Their load asks for a read index too, which must not depose the node.
+        await Eventually.HoldsAsync("the leases are loaded", () => node.Leases.LoadedTerm > 0);
         node.Consensus.Peers.Add(confirming.Consensus);
         node.Consensus.BeforeReadIndex = () => Depose(node, members[0]);
 
