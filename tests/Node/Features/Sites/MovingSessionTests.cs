@@ -97,7 +97,7 @@ public sealed class MovingSessionTests
 
         var session = Of(await eu.PutAsync("unshared", "v"));
 
-        Assert.Equal(200, (await us.GetAsync(Row, session, Briefly)).Status);
+        Assert.Equal(200, (await us.GetAsync(Row, session)).Status);
     }
 
     [Fact]
