@@ -33,6 +33,9 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
     /// </summary>
     private const long FirstClientLeaseDeadline = MaxDeadline - (1L << 32);
 
+    /// <summary>The bits of a shared id that mark a revocation. The others still tell leases apart.</summary>
+    private const long RevokedBits = long.MaxValue - ushort.MaxValue;
+
     /// <summary>
     /// The expiry of a version that was removed by the end of a lease without a replicated deadline. It has the maximum
     /// deadline, so no keep-alive brings the version back. Its TTL and id only need to be valid, which 0 is not.
@@ -61,6 +64,15 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
 
     /// <summary>When the lease was last renewed: the deadline minus the TTL, in microseconds since 1970.</summary>
     internal long RenewedAt => Deadline - (MicrosPerMs * TtlMs);
+
+    /// <summary>Whether it belongs to a tombstone whose lease was revoked before its deadline.</summary>
+    internal bool IsRevoked => (SharedId & RevokedBits) == RevokedBits;
+
+    /// <summary>
+    /// Marks the expiry of a tombstone as revoked. The shared id only rises, so the mark wins a merge with the same
+    /// deadline and loses to a keep-alive, also at a site that does not know it.
+    /// </summary>
+    internal Expiry AsRevoked() => this with { SharedId = SharedId | RevokedBits };
 
     /// <summary>The expiry of the versions on a lease that a client of a site has created.</summary>
     internal static Expiry OfClientLease(string site, long ttlMs, long sharedId) =>

@@ -29,7 +29,7 @@ namespace RaftCluster.StateMachine.Sites;
 internal static partial class RowExpiry
 {
     /// <summary>Expires the versions whose leases ended in this transaction. All other versions stay.</summary>
-    /// <param name="recordsExpiries">Whether a tombstone says that a client's lease ran out.</param>
+    /// <param name="recordsExpiries">Whether a tombstone says how the row's lease ended.</param>
     public static void ExpireAll(Overlay rows, SharedTables shared, bool recordsExpiries)
     {
         var removed = rows.Changes.Where(row => ExpiryLeases.WasRemovedByLease(rows, row)).ToList();
@@ -43,7 +43,7 @@ internal static partial class RowExpiry
         {
             if (shared.Find(row.Id.Table) is { } table)
             {
-                ExpireNewest(rows, shared, table, row, hasRunOut: recordsExpiries && row.HasExpired);
+                ExpireNewest(rows, shared, table, row, recordsExpiries);
             }
         }
     }
@@ -54,7 +54,7 @@ internal static partial class RowExpiry
         SharedTables shared,
         SharedTable table,
         OverlayRow row,
-        bool hasRunOut
+        bool recordsExpiries
     )
     {
         var key = row.Id.Key;
@@ -67,9 +67,14 @@ internal static partial class RowExpiry
             : SharedRecord.Read(stored.Value);
         var versions = WithoutNewest(rows, shared, table, before.Versions);
         var wasLastVersion = before.Versions.Versions.Length == 1;
-        // The other sites can tell that a TTL ran out by its deadline, but a client's lease has none.
-        var end = hasRunOut && !before.Expiries.OfRow(before.Versions).IsTimed ? Expiry.RanOut : Expiry.Final;
-        var expiries = wasLastVersion ? MarkAsExpired(before.Expiries, versions.Newest!, end) : before.Expiries;
+        // The other sites take the end of a TTL for an expiry, and that of a client's lease for a revocation, unless
+        // the tombstone says otherwise.
+        var ofRow = before.Expiries.OfRow(before.Versions);
+        var end = recordsExpiries && row.HasExpired && !ofRow.IsTimed ? Expiry.RanOut : Expiry.Final;
+        var isRevoked = recordsExpiries && !row.HasExpired && ofRow.IsTimed && ofRow.Deadline > rows.Time;
+        var expiries = wasLastVersion
+            ? MarkAsExpired(before.Expiries, versions.Newest!, end, isRevoked)
+            : before.Expiries;
         var after = new SharedRecord(key, versions) { Expiries = ExpiriesToStore(shared, expiries, versions, before) };
         SharedRows.Store(rows, recordKey, WithExpiredValues(rows, shared, table, after, before), before.Versions);
 
@@ -130,8 +135,12 @@ internal static partial class RowExpiry
     /// always so for a row that is merged by columns, whose delete has a new stamp. The writes in such a row keep their
     /// own deadlines, and may still be revived.
     /// </summary>
-    private static Expiries MarkAsExpired(Expiries expiries, RowVersion tombstone, Expiry end) =>
-        expiries.Of(tombstone.Stamp).IsTimed ? expiries : expiries.With(tombstone.Stamp, end);
+    private static Expiries MarkAsExpired(Expiries expiries, RowVersion tombstone, Expiry end, bool isRevoked)
+    {
+        var listed = expiries.Of(tombstone.Stamp);
+        var expiry = listed.IsTimed ? listed : end;
+        return expiries.With(tombstone.Stamp, isRevoked ? expiry.AsRevoked() : expiry);
+    }
 
     /// <summary>
     /// The expiries of the remaining versions. They also include the deadlines of the writes that have expired, so that

@@ -25,9 +25,9 @@ internal readonly partial struct RowMerge
     /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
     private bool HasRunOut(Expiry ofTombstone, long currentLease)
     {
-        if (ofTombstone.IsNever || ofTombstone == Expiry.RanOut)
+        if (ofTombstone.IsNever || ofTombstone.IsRevoked || ofTombstone == Expiry.RanOut)
         {
-            return !ofTombstone.IsNever;
+            return ofTombstone == Expiry.RanOut;
         }
 
         // The tombstone of a row that is merged by columns has no deadline, but the row's lease here has.
@@ -36,7 +36,7 @@ internal readonly partial struct RowMerge
                 ? ExpiryLeases.StoredExpiry(currentLease, lease)
                 : ofTombstone;
 
-        // Revoking the lease of a TTL leaves the same tombstone, but before the deadline.
+        // A site below state version 11 does not mark a revocation, so only the time tells it from an expiry.
         return expiry.IsTimed && expiry.Deadline <= rows.Time + MaxClockLead;
     }
 

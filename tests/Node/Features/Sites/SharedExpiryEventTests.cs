@@ -29,6 +29,11 @@ public sealed class SharedExpiryEventTests
         one.Do(new Operation.EndLeases([one.Leased("revoked")!.Value.Lease], Term: 0));
         AssertAtBoth(ChangeOperation.Delete);
 
+        Write("revoked late");
+        _now += (TtlMs - 5000) * 1000;
+        one.Do(new Operation.EndLeases([one.Leased("revoked late")!.Value.Lease], Term: 0));
+        AssertAtBoth(ChangeOperation.Delete);
+
         // By the clock of the other site, the deadline is still five seconds away.
         Write("due");
         _now += (TtlMs - 5000) * 1000;
@@ -48,5 +53,25 @@ public sealed class SharedExpiryEventTests
             Assert.Equal(expected, one.LastChange());
             Assert.Equal(expected, two.LastChange());
         }
+    }
+
+    [Theory, InlineData("newest"), InlineData("record"), InlineData("merge")]
+    public void Revocation_that_a_site_of_the_last_release_relays_is_no_expiry(string rule)
+    {
+        using ModelSite one = new(0, rule, () => ++_now),
+            relay = new(1, rule, () => ++_now),
+            three = new(2, rule, () => ++_now);
+        ModelSite[] sites = [one, relay, three];
+        Meet(sites);
+        var ttl = new LeaseChoice(0, TtlMs);
+        one.Do(new Operation.Put("t", Bytes("job"), Bytes("""{"a":1}"""), "application/json", ttl));
+        Meet(sites);
+        one.Do(new Operation.EndLeases([one.Leased("job")!.Value.Lease], Term: 0));
+
+        _now += (TtlMs - 5000) * 1000;
+        relay.DoIn(EntryFormats.Floor, new Operation.MergeRow("t", one.Record("job")!.ToArray()));
+        three.Hear(relay);
+
+        Assert.Equal(ChangeOperation.Delete, three.LastChange());
     }
 }
