@@ -168,17 +168,18 @@ internal sealed partial class RowReader
             return MemoryOfLeasedRowsByScan(table, range, max);
         }
 
-        // Scan the index of all leased rows, which is ordered by lease and not by key.
+        // Scan the index of all leased rows, which is ordered by lease and not by key, unless the range is shorter.
         var rows = CountFromIndex(table, range, view.Position.Revision) ?? tableSize.Rows;
         var size = new TableSize(rows, rows * (tableSize.Bytes / Math.Max(1, tableSize.Rows)));
-        using var cursor = view.OpenCursor(
-            Family.LeaseRows,
-            from: [],
-            to: [],
-            maxTombstones: LeaseIndex.MaxTombstonesFor(size)
-        );
+        var stepsLeft = LeaseIndex.MaxTombstonesFor(size);
+        using var cursor = view.OpenCursor(Family.LeaseRows, from: [], to: [], maxTombstones: stepsLeft);
         for (var isValid = cursor.First(); isValid && sum <= max; isValid = cursor.Next())
         {
+            if (--stepsLeft < 0)
+            {
+                return MemoryOfLeasedRowsByScan(table, range, max);
+            }
+
             var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
             if (
                 RowKey.TableOf(rowKey).SequenceEqual(name)

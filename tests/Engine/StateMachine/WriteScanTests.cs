@@ -106,6 +106,20 @@ public sealed class WriteScanTests : IDisposable
     }
 
     [Fact]
+    public void Estimate_for_a_clearing_does_not_visit_all_other_leased_rows()
+    {
+        _store.Do(PutsOn(lease: 0, "a", Earlier));
+        _store.Do(PutsOn(lease: 0, "x", 20));
+        var clearing = EntryCodec.EncodeTransaction(new Clearing(Transaction.Of(), Table, Range("x", "y"), default));
+
+        var before = ScannedKeys.All;
+        var memory = KeyMemoryEstimate.Of(clearing, _store, new LeaseMemory(), 1 << 20).ToRemove;
+
+        Assert.InRange(ScannedKeys.All - before, 0, Earlier / 4);
+        Assert.Equal(20 * RemovalMemory.OfLeasedRow(5), memory);
+    }
+
+    [Fact]
     public void Clearing_ends_the_leases_of_ttls_without_searching_each()
     {
         _store.Do([.. Enumerable.Range(0, Earlier).Select(static row => Put($"x{row}"))]);
