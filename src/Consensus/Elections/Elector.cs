@@ -451,13 +451,15 @@ internal sealed partial class Elector(
 
         measures.Elections.Add();
         var silence = (long)(contact.Now - rules.SilentSince(view)).TotalMilliseconds;
-        if (rules.LastLeader(view) is { } last)
+        // The view names only other nodes, so the rules differ from it if this node was the last leader.
+        var last = rules.LastLeader(view);
+        if (last is not null && last == view.LastLeader)
         {
             Log.Stands(logger, last, rules.IsLeaderGone(view) ? "gone" : "silent", silence);
         }
         else
         {
-            Log.StandsFirst(logger, silence);
+            Log.StandsWithoutContact(logger, silence, last is null ? "started" : "stopped leading");
         }
     }
 
@@ -486,8 +488,8 @@ internal sealed partial class Elector(
         [LoggerMessage(
             1253,
             LogLevel.Information,
-            "starting an election: no leader made contact in the {Silence} ms since this node started"
+            "starting an election: no leader made contact in the {Silence} ms since this node {Change}"
         )]
-        public static partial void StandsFirst(ILogger logger, long silence);
+        public static partial void StandsWithoutContact(ILogger logger, long silence, string change);
     }
 }

@@ -11,6 +11,9 @@ internal sealed class LogLines : ILogger
 
     public List<string> Lines => [.. _lines];
 
+    /// <summary>A lower level makes it keep those lines too.</summary>
+    public LogLevel Lowest { get; init; } = LogLevel.Warning;
+
     public void Clear() => _lines.Clear();
 
     /// <summary>Waits until there is a warning with these words; without words, until there is any.</summary>
@@ -30,7 +33,7 @@ internal sealed class LogLines : ILogger
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
-    public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
+    public bool IsEnabled(LogLevel logLevel) => logLevel >= Lowest;
 
     public void Log<TState>(
         LogLevel logLevel,
@@ -54,7 +57,7 @@ internal sealed class LogLines : ILogger
         public IDisposable? BeginScope<TState>(TState state)
             where TState : notnull => null;
 
-        public bool IsEnabled(LogLevel logLevel) => logLevel == LogLevel.Warning;
+        public bool IsEnabled(LogLevel logLevel) => logLevel <= LogLevel.Warning && logger.IsEnabled(logLevel);
 
         public void Log<TState>(
             LogLevel logLevel,

@@ -1,5 +1,6 @@
 using System.Threading.Channels;
 using DotNext.Net.Cluster.Consensus.Raft;
+using Microsoft.Extensions.Logging;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
@@ -63,6 +64,20 @@ public sealed class LateAnswerTests
         yes.SetResult(true);
 
         Assert.Equal(campaigns ? VoteKind.Vote : VoteKind.PreVote, await asked.Reader.ReadAsync(Cancellation));
+    }
+
+    [Fact]
+    public async Task Deposed_leader_that_campaigns_does_not_call_itself_silent()
+    {
+        var log = new LogLines { Lowest = LogLevel.Information };
+        await using var cluster = await ScriptedCluster.LeadAsync(3, log: log);
+        cluster.Core.Elector.Evaluate();
+
+        await cluster.Raft.StepDownAsync(9);
+        cluster.Core.Elector.RequestCampaign(isRequested: true);
+
+        await log.WhenLoggedAsync("since this node stopped leading");
+        Assert.DoesNotContain(log.Lines, static line => line.Contains("n1 is silent", StringComparison.Ordinal));
     }
 
     [Fact]

@@ -34,7 +34,8 @@ internal sealed class ScriptedCluster : IAsyncDisposable
         int chunkBytes,
         Action<ScriptedCluster, long>? committed,
         int batches = 100,
-        FailoverMode failover = FailoverMode.Manual
+        FailoverMode failover = FailoverMode.Manual,
+        LogLines? log = null
     )
     {
         _members = Members.Of(nodes);
@@ -60,7 +61,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
             TimeProvider.System,
             () => 0.5,
             Stop,
-            NullLoggerFactory.Instance
+            log?.Factory ?? NullLoggerFactory.Instance
         );
         _applying = new ApplyLoop(
             _log,
@@ -135,16 +136,18 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     /// <param name="committed">Called with each new commit index of n1.</param>
     /// <param name="batches">The most entries in flight to a near majority.</param>
     /// <param name="failover">Whether n1 campaigns by itself when its leader is gone.</param>
+    /// <param name="log">Gets the lines that n1 logs.</param>
     public static async Task<ScriptedCluster> LeadAsync(
         int nodes,
         int chunkBytes = 1 << 20,
         Action<ScriptedCluster>? prepare = null,
         Action<ScriptedCluster, long>? committed = null,
         int batches = 100,
-        FailoverMode failover = FailoverMode.Manual
+        FailoverMode failover = FailoverMode.Manual,
+        LogLines? log = null
     )
     {
-        var cluster = new ScriptedCluster(nodes, chunkBytes, committed, batches, failover);
+        var cluster = new ScriptedCluster(nodes, chunkBytes, committed, batches, failover, log);
         prepare?.Invoke(cluster);
         await cluster._core.StartAsync(() => { }, Cancellation);
         await cluster.StandAsync();
