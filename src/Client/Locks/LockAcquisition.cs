@@ -55,7 +55,8 @@ internal sealed class LockAcquisition(
         {
             return await WaitAsync(cancellation);
         }
-        catch (OutcomeUnknownException interrupted) when (CallOwner.IsSignOut(interrupted))
+        catch (OutcomeUnknownException interrupted)
+            when (CallOwner.IsSignOut(interrupted.InnerException as RaftClusterException ?? interrupted))
         {
             // The caller gets no lock either way, and must not take this for a reason to try again as the next user.
             throw CallOwner.SignOutException();

@@ -246,6 +246,19 @@ public sealed class SignOutTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Wait_that_is_sent_again_ends_at_a_change_of_subject()
+    {
+        using var losing = new Interceptor(_ =>
+        {
+            _token = TokenOf("ben");
+            throw new HttpRequestException(HttpRequestError.ResponseEnded, "the connection is lost");
+        });
+        using var client = new RaftClusterClient(Options with { Handler = losing, TokenProvider = _ => new(_token) });
+
+        await AssertSignedOutAsync(() => client.Locks.AcquireAsync("job", _long, Cancellation));
+    }
+
+    [Fact]
     public async Task Single_instance_service_runs_again_with_its_next_token()
     {
         using var client = Open(renews: true);

@@ -101,11 +101,13 @@ public sealed partial class LeaseService
     /// <returns>Whether a lease waits for the clock.</returns>
     private bool ApplyRowDeadlines(Tenure tenure)
     {
-        var (timeOfDay, now) = (Overdue.Passed, Now);
         var clock = _consensus.Clock as ClusterClock;
-        var (isSettled, jumps) = (clock?.IsSettled ?? true, clock?.Jumps ?? 0);
-        var hasJumped = jumps > tenure.ClockJumps;
-        tenure.ClockJumps = jumps;
+        var jumpsInTime = clock?.Jumps ?? 0;
+        var (timeOfDay, now) = (Overdue.Passed, Now);
+        var (isSettled, hasJumped) = (clock?.IsSettled ?? true, clock?.Jumps > tenure.ClockJumps);
+
+        // The time above may lack a jump that came while it was read, so the next pass must see that jump too.
+        tenure.ClockJumps = jumpsInTime;
         var isWaiting = false;
         using var view = _store.Read();
         foreach (

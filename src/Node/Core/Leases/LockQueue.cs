@@ -69,6 +69,8 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
                 await Task.Yield();
             }
 
+            // The loop also ends if the caller leaves while a new leader loads its leases.
+            cancellation.ThrowIfCancellationRequested();
             return new LockWaitResult.NotLeader();
         }
         finally

@@ -55,10 +55,9 @@ public sealed class StaleTokenTests : LimitedPair
     {
         var token = await MissChangeAsync(revokes);
         var next = Follower.Node.Consensus;
-        var catchingUp = new Lock();
-        next.BeforeReadIndex = CatchUp;
+        next.BeforeReadIndex = next.Reconnect;
         // A real leader has every committed entry, so no write of a background task may take the change's place.
-        next.BeforeProposal = () => Task.Run(CatchUp);
+        next.BeforeProposal = () => Task.Run(next.Reconnect);
         next.Lead();
 
         // Changed rights ask for one retry, unless a background task of the new leader has caught up first.
@@ -67,15 +66,6 @@ public sealed class StaleTokenTests : LimitedPair
 
         Assert.Equal(status, final);
         Assert.Equal(404, (await Follower.SendAsync("GET /v1/kv/a")).Status);
-
-        // The request and the new leader's background tasks come here at once.
-        void CatchUp()
-        {
-            lock (catchingUp)
-            {
-                next.Reconnect();
-            }
-        }
     }
 
     [Theory]

@@ -109,7 +109,7 @@ public sealed class LockQueueTests
     [Fact]
     public async Task A_client_that_leaves_gives_its_place_up()
     {
-        await using var node = await StartLoadedAsync();
+        await using var node = await TestNode.LeaderAsync();
         await AcquireAsync(node, "x");
         using (var leaving = new CancellationTokenSource())
         {
@@ -164,7 +164,7 @@ public sealed class LockQueueTests
     [Fact]
     public async Task Release_grants_nothing_to_a_waiter_that_is_known_to_be_gone()
     {
-        await using var node = await StartLoadedAsync(new FakeTimeProvider(DateTimeOffset.UtcNow));
+        await using var node = await TestNode.LeaderAsync(time: new FakeTimeProvider(DateTimeOffset.UtcNow));
         await AcquireAsync(node, "x");
         using var leaving = new CancellationTokenSource();
         var left = await WaitingAsync(node, node, "y", leaving: leaving);
@@ -182,7 +182,7 @@ public sealed class LockQueueTests
     public async Task Waiter_that_asks_again_under_its_name_keeps_its_place()
     {
         var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
-        await using var node = await StartLoadedAsync(time);
+        await using var node = await TestNode.LeaderAsync(time: time);
         var visits = node.Services.Locks.Visits;
         await AcquireAsync(node, "x");
         using var leaving = new CancellationTokenSource();
@@ -257,14 +257,5 @@ public sealed class LockQueueTests
             await leader.SendAsync("DELETE", "/v1/locks/a?owner=y");
             Assert.Equal(before.Waiters[1].Lease, Number(await second, "lease"));
         }
-    }
-
-    private static async Task<TestNode> StartLoadedAsync(TimeProvider? time = null)
-    {
-        var node = await TestNode.LeaderAsync(time: time);
-
-        // A waiter that leaves before this keeps its place until its lease expires.
-        await Eventually.HoldsAsync("the leases are loaded", () => node.Leases.LoadedTerm > 0);
-        return node;
     }
 }

@@ -212,7 +212,10 @@ internal sealed partial class TestConsensus(
         IsCutOff = false;
         foreach (var leader in Peers.Where(peer => peer.Leadership.Role == Role.Leader))
         {
-            leader.Pass(this);
+            lock (leader._applying)
+            {
+                leader.Pass(this);
+            }
         }
     }
 
