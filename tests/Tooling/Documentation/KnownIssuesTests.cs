@@ -1,40 +1,28 @@
-using System.Globalization;
 using System.Text.RegularExpressions;
 
 namespace RaftCluster.Tests.Documentation;
 
-/// <summary>The known issues are spread over several pages, and the first one must hide none of them.</summary>
+/// <summary>The known issues are one page, on which a reader can search for the kinds that matter to them.</summary>
 public sealed partial class KnownIssuesTests
 {
-    private static readonly string[] _kinds = ["data loss", "access", "wrong result", "stall"];
+    private const string Issues = "docs/known-issues.md";
 
     [Fact]
-    public void First_page_links_and_counts_every_bug()
+    public void Every_bug_has_a_kind()
     {
-        var listed =
-            from page in Page.All
-            where page.Path.EndsWith("/known-issues.md", StringComparison.Ordinal)
-            from section in page.Text.Split("\n## ").Skip(1)
-            let kinds = Bug().Matches(section).Select(bug => bug.Groups["kind"].Value).ToList()
-            where kinds.Count > 0
-            select Describe(
-                section[..section.IndexOf('\n', StringComparison.Ordinal)],
-                kinds.Count,
-                _kinds.Select(kind => kinds.Count(other => other == kind))
-            );
-        var counted =
-            from row in Page.Read("docs/known-issues.md").Rows().Skip(1)
-            let counts = row[2..].Select(cell => int.Parse(cell, CultureInfo.InvariantCulture)).ToList()
-            select Describe(row[0].Split('[', ']')[1], counts.Sum(), counts);
+        var bugs = Page.Read(Issues).Text.Split('\n').Where(line => line.StartsWith("- ", StringComparison.Ordinal));
 
-        Assert.NotEmpty(listed);
-        Assert.Equal(listed.Order(StringComparer.Ordinal), counted.Order(StringComparer.Ordinal));
+        Assert.NotEmpty(bugs);
+        Assert.All(bugs, bug => Assert.Matches(Bug(), bug));
     }
 
-    // The total reveals an entry whose kind is missing or misspelled.
-    private static string Describe(string section, int total, IEnumerable<int> counts) =>
-        $"{section}: {total} = {string.Join(" + ", counts)}";
+    [Fact]
+    public void Known_issues_are_one_page() =>
+        Assert.Equal(
+            Issues,
+            Assert.Single(Page.All, page => page.Path.EndsWith("/known-issues.md", StringComparison.Ordinal)).Path
+        );
 
-    [GeneratedRegex(@"^- \*\*.*?\*\*(?: \((?<kind>[a-z ]+)\))?", RegexOptions.Multiline)]
+    [GeneratedRegex(@"^- \*\*.+?\*\* \((?:data loss|access|wrong result|stall)\)")]
     private static partial Regex Bug();
 }
