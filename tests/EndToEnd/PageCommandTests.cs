@@ -38,8 +38,16 @@ public sealed class PageCommandTests : ClusterTests
         var program = OperatingSystem.IsWindows() ? "pwsh.exe" : "pwsh";
         Assert.SkipUnless(path.Any(directory => File.Exists(Path.Combine(directory, program))), "needs pwsh");
 
-        await TypeAsync([Page.Read("README.md"), Page.Read("docs/start/tutorial.md")], settings);
+        await TypeAsync([FirstRunAndTutorial()], settings);
     }
+
+    [Fact]
+    public Task Tutorial_works_on_the_cluster_of_the_first_run() =>
+        TypeAsync([FirstRunAndTutorial()], powerShell: null);
+
+    /// <summary>Both as one page, so that the cluster is not emptied between them.</summary>
+    private static Page FirstRunAndTutorial() =>
+        new("README.md and the tutorial", Page.Read("README.md").Text + Page.Read("docs/start/tutorial.md").Text);
 
     private async Task TypeAsync(List<Page> pages, string? powerShell)
     {

@@ -36,6 +36,12 @@ async function runReadme(place) {
   return client
 }
 
+async function runFirstPage(place) {
+  const options = { token: await tokenWith(place, 'first', { role: 'admin' }) }
+  const { items } = await run(place, 'README.md', { options, results: ['items'] })
+  assert.deepEqual(items.map(row => row.value), [{ email: 'ada@example.com' }])
+}
+
 async function runAsService(place, client) {
   const [end, shown] = [new AbortController(), []]
   await run(place, 'docs/develop/typescript.md', {
@@ -107,6 +113,6 @@ async function runOffline(place, client) {
 export async function runManual(cluster, app) {
   const place = { cluster, app }
   const client = await runReadme(place)
-  for (const runPages of [runAsService, runAsUser, runAsServer, runOffline]) await runPages(place, client)
+  for (const runPages of [runFirstPage, runAsService, runAsUser, runAsServer, runOffline]) await runPages(place, client)
   console.log('ok: the examples of the manual work for a service, a signed-in user, a server and a device')
 }
