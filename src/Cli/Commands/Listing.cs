@@ -80,12 +80,12 @@ internal static class Listing
             context,
             rows,
             row =>
-                query.KeysOnly
-                    ? RowText.Escaped(row.Key)
-                    : string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"{RowText.Escaped(row.Key)}\t{row.Revision}\t{row.Version}\t{RowText.Field(row.Value)}"
-                    )
+                query.KeysOnly ? RowText.Escaped(row.Key)
+                : row.IsFolder ? $"{RowText.Escaped(row.Key)}\t\t\t"
+                : string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{RowText.Escaped(row.Key)}\t{row.Revision}\t{row.Version}\t{RowText.Field(row.Value)}"
+                )
         );
 
     /// <summary>Prints a line for each row, in batches, until the reader closes the pipe.</summary>

@@ -21,6 +21,16 @@ public sealed class TablePromptTests : IAsyncLifetime
 
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 
+    [Fact]
+    public async Task Piped_folders_have_no_revision_and_no_version()
+    {
+        await RunAsync("put a/1 x");
+
+        await RunAsync("list --separator /");
+
+        Assert.StartsWith("a/\t\t\t\n", _prompt.Out, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData("n\n", "", ExitCodes.Interrupted)]
     [InlineData("", "", ExitCodes.Interrupted)]

@@ -124,7 +124,16 @@ internal sealed record RangeQuery
     /// <summary>Rejects a name in <see cref="Sort"/> or <see cref="Columns"/> that the table does not have.</summary>
     public Problem? CheckColumns(TableDefinition definition)
     {
-        var problem = Sort is null ? null : Check("sort", Sort);
+        var problem = Sort switch
+        {
+            null => null,
+            // A table without columns accepts any name, and would return its rows in the order of the keys.
+            ['-', ..] when definition.Find(Sort) is null => Problem.Malformed(
+                "sort",
+                "sort takes a column's name without a minus sign; for descending order, add order=desc"
+            ),
+            _ => Check("sort", Sort),
+        };
         foreach (var column in Columns)
         {
             problem ??= Check("columns", column);

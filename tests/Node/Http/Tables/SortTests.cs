@@ -21,6 +21,7 @@ public sealed class SortTests
 
         Assert.Equal("a l m k j h i g f d e b c", await node.KeysAsync("sort=v"));
         Assert.Equal("c b e d f g i h j k m l a", await node.KeysAsync("sort=v&order=desc"));
+        Assert.Equal(400, (await node.GetAsync($"{Rows}?sort=-v")).Status);
     }
 
     [Theory]
@@ -132,6 +133,7 @@ public sealed class SortTests
     [Theory]
     [InlineData(Rows + "?sort=nn", "sort", "not a column")]
     [InlineData(Rows + "?sort=nn&count=true", "sort", "not a column")]
+    [InlineData(Rows + "?sort=-n", "sort", "order=desc")]
     [InlineData(Rows + "?sort=", "sort", "must name a column")]
     [InlineData(Rows + "?sort=n&index=n", "sort", "combined with index")]
     [InlineData(Rows + "?columns=n,nn", "columns", "not a column")]
