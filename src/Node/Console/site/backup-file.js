@@ -1,7 +1,7 @@
 // Downloads a backup. A link can't carry a token, so with one the page requests the file, and saves it when complete.
 
 import { NoAnswer, send } from './api.js';
-import { h } from './dom.js';
+import { h, saveBlob } from './dom.js';
 import { shown } from './token.js';
 
 const [HEADER_LENGTH_AT, HASH] = [12, 32];
@@ -9,9 +9,6 @@ const [END, FILE] = [0, 1];
 
 /** The longest start of a part: its kind, a name with its length, and the length of its bytes. */
 const PART_START = 2 + 255 + 8;
-
-/** The browser needs the file's URL only until its own download has begun. */
-const URL_LIFE_MS = 60_000;
 
 /**
  * Whether a file has all parts and the end, as docs/internals/formats describes them. A proxy can turn a broken
@@ -76,8 +73,6 @@ export async function saveBackup(path, signal, progress) {
   if (!isComplete) {
     throw new CutOff('the connection broke, or the browser has no space for the file');
   }
-  const url = URL.createObjectURL(file.slice(0, file.size, 'application/octet-stream'));
-  h('a', { href: url, download: name }).click();
-  setTimeout(() => URL.revokeObjectURL(url), URL_LIFE_MS);
+  saveBlob(file.slice(0, file.size, 'application/octet-stream'), name);
   return { name, size: file.size };
 }

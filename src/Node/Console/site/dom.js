@@ -91,3 +91,10 @@ export const command = text => h('code', { class: 'command' }, text);
 /** A sentence that answers what somebody did. */
 export const notice = (level, ...children) =>
   h('div', { class: `notice ${level}`, role: level === 'bad' ? 'alert' : 'status' }, ...children);
+
+/** Has the browser save a blob as a file. It needs the blob's URL only until its own download has begun. */
+export function saveBlob(blob, name) {
+  const href = URL.createObjectURL(blob);
+  h('a', { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}

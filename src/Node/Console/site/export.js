@@ -1,6 +1,6 @@
 // Downloads all rows of a search as one file.
 
-import { h } from './dom.js';
+import { saveBlob } from './dom.js';
 import { listPage } from './listing.js';
 
 /**
@@ -23,8 +23,6 @@ export async function download(asked, declared, signal, progress, format) {
     [stale, from] = [stale || Boolean(page.stale), page.next];
     progress(rows);
   } while (from);
-  const href = URL.createObjectURL(await format.file(parts));
-  h('a', { href, download: `${asked.table}.${format.extension}` }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  saveBlob(await format.file(parts), `${asked.table}.${format.extension}`);
   return { rows, stale };
 }

@@ -6,7 +6,7 @@ import { folderCrumbs, folderOf, linkOf, rowsLink } from './cells.js';
 import { copyFields } from './copies.js';
 import { readDefinition } from './definition.js';
 import { confirm } from './dialog.js';
-import { command, field, h, notice } from './dom.js';
+import { command, field, h, notice, saveBlob } from './dom.js';
 import { TYPED_SINCE } from './drafts.js';
 import { editor, fitting } from './editor.js';
 import { expires } from './expiry.js';
@@ -387,8 +387,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   }
 
   function download() {
-    const url = URL.createObjectURL(new Blob([base?.raw ?? new Uint8Array()], { type: 'application/octet-stream' }));
-    h('a', { href: url, download: key.split('/').at(-1) || 'value' }).click();
-    URL.revokeObjectURL(url);
+    const value = new Blob([base?.raw ?? new Uint8Array()], { type: 'application/octet-stream' });
+    saveBlob(value, key.split('/').at(-1) || 'value');
   }
 }
