@@ -132,16 +132,7 @@ internal sealed partial class CoreCluster : ISimulatedCluster, IAsyncDisposable
     /// <summary>The process that a node has now; null when it never had one.</summary>
     public CoreNode? Find(int node) => _nodes[node];
 
-    public async Task PassAsync(double timeouts)
-    {
-        await Task.Delay(ElectionTimeout * timeouts);
-        History.HasLostQuorum |=
-            _nodes.All(node => node is not { Leads: true })
-            && _nodes.Any(node =>
-                node is { IsUp: true, Core.Raft.Leader.IsRemote: false, Core: var core }
-                && core.Persistent.LeaderTerm == core.Raft.Term
-            );
-    }
+    public Task PassAsync(double timeouts) => Task.Delay(ElectionTimeout * timeouts);
 
     public void Kill(int node)
     {

@@ -33,9 +33,18 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
         {
             Committed = OnCommitted,
         };
+        var namesItself = false;
         Core.Raft.LeaderChanged += (_, leader) =>
         {
-            if (leader is { IsRemote: false } && IsUp)
+            // A leader without a majority steps down in its own term, and only later stops naming itself.
+            var hasSteppedDown = Core.Raft.ConsensusToken.IsCancellationRequested || Core.Raft.HasAbandoned;
+            if (namesItself && leader is null && hasSteppedDown && IsUp && Core.Persistent.LeaderTerm == Term)
+            {
+                _history.HasLostQuorum = true;
+            }
+
+            namesItself = leader is { IsRemote: false };
+            if (namesItself && IsUp)
             {
                 _history.Elected(number, Core.Persistent.LeaderTerm);
             }
