@@ -100,7 +100,7 @@ public sealed class DraftTests
             """{"table":"kv"}""",
             """{"table":"kv","on":["delete"]}"""
         );
-        await stage.PressAsync("Create");
+        await stage.PressAsync("Save the definition");
         await Expect(page.Locator("#outcome")).ToHaveTextAsync("Saved s.");
 
         await stage.ShowAsync(stage.Leader, "issuers");
@@ -149,6 +149,54 @@ public sealed class DraftTests
         await stage.Page.Locator("#key").FillAsync("f/a");
         await stage.PressAsync("Create");
         await Expect(stage.Page.Locator("h1")).ToHaveTextAsync("f/a");
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
+    public async Task Typed_limits_are_dropped_only_after_a_question()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        var (page, requests) = (stage.Page, stage.Page.Locator("#limit-requests"));
+        await stage.SendAsync(HttpMethod.Put, "/v1/tokens/web", """{"role":"read"}""");
+        await stage.SendAsync(HttpMethod.Put, "/v1/tokens/shop", """{"role":"read","limits":{"requests":5}}""");
+        await stage.ShowAsync(stage.Leader, "tokens");
+        await stage.PressAsync("Limit: web");
+        await requests.FillAsync("77");
+
+        await stage.PressAsync("Limit: shop");
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("Drop your changes?");
+        await page.Keyboard.PressAsync("Escape");
+        await Expect(requests).ToHaveValueAsync("77");
+        await stage.PressAsync("Limit: shop");
+        await stage.PressAsync("Drop them");
+        await Expect(requests).ToHaveValueAsync("5");
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
+    public async Task Secret_outlasts_other_actions_and_leaving_asks_until_it_is_dismissed()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        var (page, secret) = (stage.Page, stage.Page.Locator("#secrets input"));
+        var members = page.GetByRole(AriaRole.Link, new() { Name = "Members" });
+        await stage.ShowAsync(stage.Leader, "tokens");
+        await page.Locator("#token-name").FillAsync("web");
+        await stage.PressAsync("Make it");
+        var made = await secret.InputValueAsync();
+
+        await stage.PressAsync("Limit: web");
+        await page.Locator("#limit-requests").FillAsync("20");
+        await stage.PressAsync("Set limits");
+        await stage.SaysAsync("Set the limits of web.");
+        await members.ClickAsync();
+
+        await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("The secret of web is not copied");
+        await stage.PressAsync("Cancel");
+        await Expect(secret).ToHaveValueAsync(made);
+        await stage.PressAsync("Dismiss: web");
+        await members.ClickAsync();
+        await Expect(page.Locator("h1")).ToHaveTextAsync("Members");
         stage.NothingIsWrong();
     }
 

@@ -140,6 +140,46 @@ public sealed class FreshnessTests
         stage.NothingIsWrong();
     }
 
+    [Fact]
+    public async Task Definition_of_a_subscription_follows_until_it_is_touched()
+    {
+        const string path = "/v1/subscriptions/s";
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        var definition = stage.Page.Locator("#definition");
+        await stage.SendAsync(HttpMethod.Put, path, """{"table":"kv","retries":["7s"]}""");
+        await stage.ShowAsync(stage.Leader, "subscription/s");
+        await Expect(stage.Page.Locator(".code pre")).ToContainTextAsync("7s");
+
+        await stage.SendAsync(HttpMethod.Put, path, """{"table":"kv","retries":["9s"]}""");
+
+        await Expect(stage.Page.Locator(".code pre")).ToContainTextAsync("9s");
+        await definition.FillAsync("""{"table":"kv"}""");
+        await stage.SendAsync(HttpMethod.Put, path, """{"table":"kv","retries":["8s"]}""");
+        await stage.SendAsync(HttpMethod.Post, $"{path}/pause", "{}");
+        await Expect(stage.Page.GetByRole(AriaRole.Button, new() { Name = "Resume: s" })).ToBeVisibleAsync();
+        await Expect(definition).ToHaveValueAsync("""{"table":"kv"}""");
+        await stage.PressAsync("Save the definition");
+        await stage.SaysAsync("Changed meanwhile");
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
+    public async Task Definition_of_a_table_and_its_index_form_get_a_new_column()
+    {
+        await using var stage = await Stage.OpenAsync(nodes: 1);
+        var page = stage.Page;
+        await DefineAsync(stage, Age);
+        await stage.ShowAsync(stage.Leader, "table/users");
+        await page.GetByLabel("Index name").FillAsync("begun");
+
+        await DefineAsync(stage, Age, Town);
+
+        await Expect(page.GetByLabel("Column name").Last).ToHaveValueAsync("town");
+        await Expect(page.Locator("#index-column-0 option[value=town]")).ToHaveCountAsync(1);
+        await Expect(page.GetByLabel("Index name")).ToHaveValueAsync("begun");
+        stage.NothingIsWrong();
+    }
+
     private static Task DefineAsync(Stage stage, params string[] columns) =>
         stage.SendAsync(HttpMethod.Put, "/v1/tables/users", $$"""{"columns":[{{string.Join(',', columns)}}]}""");
 }

@@ -73,7 +73,7 @@ public sealed class TokenTests
         await page.Locator("#token-name").FillAsync("boss");
         await page.Locator("#token-role").SelectOptionAsync("admin");
         await stage.PressAsync("Make it");
-        await Expect(page.Locator("#secret")).ToBeVisibleAsync();
+        await Expect(page.Locator("#secrets input")).ToBeVisibleAsync();
         await Expect(page.Locator("#token-role-hint")).ToHaveTextAsync("reads rows and changes");
 
         await stage.PressAsync("Signed in as admin-token-file");
@@ -81,7 +81,7 @@ public sealed class TokenTests
         await page.GetByRole(AriaRole.Button, new() { Name = "Sign out" }).ClickAsync();
 
         await Expect(page.GetByRole(AriaRole.Dialog)).ToContainTextAsync("The node requires a token");
-        await Expect(page.Locator("#secret")).ToHaveCountAsync(0);
+        await Expect(page.Locator("#secrets input")).ToHaveCountAsync(0);
         await Expect(page.Locator("body")).Not.ToContainTextAsync("boss");
         Assert.Equal(0, await page.EvaluateAsync<int>("() => sessionStorage.length"));
         stage.NothingIsWrong();
@@ -116,7 +116,7 @@ public sealed class TokenTests
         await page.Locator("#token-on").FillAsync("ordres");
         await stage.PressAsync("Make it");
         await stage.SaysAsync("There is no table ordres yet.");
-        var secret = await page.Locator("#secret").InputValueAsync();
+        var secret = await page.Locator("#secrets input").InputValueAsync();
         var used = await page.APIRequest.GetAsync(
             $"{stage.Leader.Url}/v1/cluster",
             new() { Headers = new Dictionary<string, string> { ["Authorization"] = $"Bearer {secret}" } }

@@ -51,8 +51,8 @@ public sealed class UpkeepTests
         await page.Locator("#token-name").FillAsync("web");
         await page.Locator("#token-on").FillAsync("kv/web/\n orders \n");
         await stage.PressAsync("Make it");
-        await Expect(page.Locator("#secret")).ToBeFocusedAsync();
-        Assert.StartsWith("web.", await page.Locator("#secret").InputValueAsync(), StringComparison.Ordinal);
+        await Expect(page.Locator("#secrets input")).ToBeFocusedAsync();
+        Assert.StartsWith("web.", await page.Locator("#secrets input").InputValueAsync(), StringComparison.Ordinal);
         await Expect(page.Locator("td[data-name='Limited to']")).ToHaveTextAsync("kv/web/, orders");
         await stage.PressAsync("Revoke: web");
         await stage.PressAsync("Revoke it");

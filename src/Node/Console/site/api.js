@@ -19,6 +19,10 @@ export class Refusal extends Error {
 /** No answer came: the node is away, the network is, or it took too long. */
 export class NoAnswer extends Error {}
 
+/** Whether a read is worth repeating. One that timed out is not: it may be a heavy one. */
+export const isPassing = failure =>
+  failure instanceof NoAnswer ? failure.cause?.name !== 'TimeoutError' : [502, 503].includes(failure.status);
+
 let renew = null;
 
 /** Sets what handles a 401. It gets the token that was sent and the refusal, and says whether there is a new token. */
@@ -133,6 +137,10 @@ export function absent(failure) {
   return null;
 }
 
+/** For a read that a limited token may be refused, and that a page can do without. */
+export const unlessRefused = (read, otherwise) =>
+  read.catch(failure => ([403, 404].includes(failure.status) ? otherwise : Promise.reject(failure)));
+
 /** A refusal of the console's own, before anything was sent. */
 export const refusal = (title, detail) => new Refusal(0, { title, detail, outcome: 'not-applied' }, new Headers());
 
@@ -181,5 +189,6 @@ function lost(failure, signal) {
   if (signal?.aborted) {
     return failure;
   }
-  return new NoAnswer(failure.name === 'TimeoutError' ? 'the request timed out' : `no response: ${failure.message}`);
+  const what = failure.name === 'TimeoutError' ? 'the request timed out' : 'the connection failed';
+  return new NoAnswer(what, { cause: failure });
 }

@@ -4,7 +4,7 @@ import { followAddress, query } from './address.js';
 import { barredPage, signInPage } from './barred.js';
 import { confirm } from './dialog.js';
 import { command, h, keyed, set, setText, svg } from './dom.js';
-import { hasDraft } from './drafts.js';
+import { draftsIn } from './drafts.js';
 import { keepFocus } from './focus.js';
 import { age, timeOfDay } from './format.js';
 import { byCause, findings } from './health.js';
@@ -120,15 +120,14 @@ function show() {
   isFirst = false;
 }
 
-const isDirty = () => leave?.isDirty?.() || hasDraft(main);
+const isDirty = () => leave?.isDirty?.() || draftsIn(main).length > 0;
 
-const mayLeave = () =>
-  confirm(
-    'Leave without saving?',
-    [leave.loses ?? 'What you changed here is not saved, and is lost when you leave.'],
-    'Leave',
-    { danger: true },
-  );
+function mayLeave() {
+  const losses = [leave.isDirty?.() && leave, ...draftsIn(main)]
+    .filter(Boolean)
+    .map(({ loses = 'What you changed here is not saved, and is lost when you leave.' }) => loses);
+  return confirm('Leave without saving?', [...new Set(losses)], 'Leave', { danger: true });
+}
 
 document.getElementById('skip').addEventListener('click', event => {
   event.preventDefault();

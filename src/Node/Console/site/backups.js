@@ -3,10 +3,10 @@
 import { CutOff, linkBackup, saveBackup } from './backup-file.js';
 import { command, field, h, keyed, notice, setText } from './dom.js';
 import { bytes, duration, moment, number } from './format.js';
-import { outcomeBox } from './notices.js';
+import { outcomeBox, whileTrue } from './notices.js';
 import { button, failureNotice, head } from './parts.js';
 import { may } from './rights.js';
-import { follow } from './watch.js';
+import { follow, state } from './watch.js';
 
 const COLUMNS = ['Node', 'Location', 'Newest', 'Created', 'Up to revision', 'Size', 'Next', 'Archive', 'Failure'];
 
@@ -113,6 +113,7 @@ export function mount(root) {
   return end;
 
   function draw({ nodes, self }) {
+    said.review();
     keyed(
       body,
       nodes,
@@ -196,11 +197,8 @@ function whyNone(failure, run) {
     );
   }
   if (failure.problem?.code === 'no-leader') {
-    return notice(
-      'bad',
-      h('strong', {}, 'No leader. '),
-      'This node may lack acknowledged writes. Choose “Local backup” to back it up as it is.',
-    );
+    const advice = 'This node may lack acknowledged writes. Choose “Local backup” to back it up as it is.';
+    return whileTrue(notice('bad', h('strong', {}, 'No leader. '), advice), () => !state.self?.view?.leader);
   }
-  return failureNotice(failure);
+  return state.failure ? whileTrue(failureNotice(failure), () => state.failure) : failureNotice(failure);
 }

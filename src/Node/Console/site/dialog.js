@@ -73,3 +73,6 @@ export function confirm(title, sentences, yes, { run = null, danger = false, typ
     (typed === null ? no : proof).focus();
   });
 }
+
+/** Asks before a form with unsaved changes is filled anew. */
+export const confirmDrop = sentence => confirm('Drop your changes?', [sentence], 'Drop them', { danger: true });

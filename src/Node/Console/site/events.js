@@ -13,10 +13,15 @@ const [FIRST, MORE] = [20, 500];
 /** How much of a value is shown at first, and how much of that comes before its first difference. */
 const [SHOWN, BEFORE_DIFFERENCE] = [200, 40];
 
+/** How many changes of a transaction were unfolded, for the Back button. */
+const unfolded = new Map();
+
 export function eventItem({ revision, at, term, changes }) {
   const list = h('ul');
-  const more = button('', () => extend(MORE).querySelector('a')?.focus(), { class: 'quiet' });
-  extend(FIRST);
+  // The first rows of a feed come in many events of one revision.
+  const id = JSON.stringify([revision, changes[0]?.table, changes[0]?.key]);
+  const more = button('', unfold, { class: 'quiet' });
+  extend(unfolded.get(id) ?? FIRST);
   return h(
     'li',
     {},
@@ -30,6 +35,11 @@ export function eventItem({ revision, at, term, changes }) {
     list,
     more,
   );
+
+  function unfold() {
+    extend(MORE).querySelector('a')?.focus();
+    unfolded.set(id, list.children.length);
+  }
 
   /** @returns the first new item */
   function extend(count) {

@@ -81,3 +81,6 @@ export const writtenAt = (stamp, format = instant) => format(Math.floor(Number(s
 /** A text that fits: the end is left out, and a sign says so. No surrogate pair is cut in two. */
 export const short = (text, most) =>
   text.length <= most ? text : `${text.slice(0, most - 1).replace(/[\ud800-\udbff]$/, '')}…`;
+
+/** A failure's message as a sentence of its own. */
+export const sentenceOf = ({ message }) => `${message.charAt(0).toUpperCase()}${message.slice(1)}.`;

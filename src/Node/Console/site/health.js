@@ -26,7 +26,7 @@ export function findings(state) {
   if (state.refusal?.status === 401) {
     const what = shown()
       ? `Your token is rejected: ${state.failure}.${state.at ? ' The data shown is stale.' : ''}`
-      : `You are not signed in: ${state.failure}.`;
+      : 'You are not signed in.';
     add('critical', 'token', what, 'The node responds. Press “Sign in” to give it a token.');
   } else if (state.refusal) {
     add('critical', 'refused', `This page’s node responds with an error: ${state.failure}.`, 'The page keeps asking.');

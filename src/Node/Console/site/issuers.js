@@ -1,7 +1,7 @@
 // The identity providers whose JWTs the cluster accepts, and the state of their keys.
 
 import { absent, exact, newKey, pathOf, send, whole } from './api.js';
-import { confirm } from './dialog.js';
+import { confirm, confirmDrop } from './dialog.js';
 import { field, h } from './dom.js';
 import { draftOf, TYPED_SINCE } from './drafts.js';
 import { objectOf, pretty, tree } from './json.js';
@@ -81,22 +81,35 @@ export function mount(root) {
     return page.read(async signal => {
       issuers = (await exact('GET', ROOT, { signal })).items;
       list.show(issuers, 'There is no issuer yet.');
+      const opened = edited;
+      const listed = opened && issuerOf(opened.called);
+      if (listed && String(listed.revision) !== String(opened.revision) && !draft.isChanged()) {
+        const members = await membersOf(opened.called, signal);
+        if (edited === opened) {
+          draft.follow(members.get('revision').text, () => fill(opened.called, members));
+        }
+      }
     });
+  }
+
+  async function membersOf(called, signal) {
+    return tree(await whole(await send('GET', pathOf(ROOT, called), { signal }), 'text', signal)).members;
+  }
+
+  function fill(called, members) {
+    const specified = [...members].filter(([member]) => !READ_ONLY.includes(member));
+    edited = { called, revision: members.get('revision').text };
+    name.value = called;
+    definition.value = pretty(objectOf(specified.map(([member, node]) => [member, node.text])));
   }
 
   function edit(called) {
     return page.fetch(async () => {
-      const { members } = tree(await whole(await send('GET', pathOf(ROOT, called)), 'text'));
-      if (
-        draft.isChanged() &&
-        !(await confirm('Drop your changes?', [`The form then shows ${called}.`], 'Drop them', { danger: true }))
-      ) {
+      const members = await membersOf(called);
+      if (draft.isChanged() && !(await confirmDrop(`The form then shows ${called}.`))) {
         return;
       }
-      const specified = [...members].filter(([member]) => !READ_ONLY.includes(member));
-      edited = { called, revision: members.get('revision').text };
-      name.value = called;
-      definition.value = pretty(objectOf(specified.map(([member, node]) => [member, node.text])));
+      fill(called, members);
       draft.settle();
       definition.focus();
     });

@@ -95,11 +95,10 @@ export function deadLetters(name, page, show) {
   }
 
   async function discard() {
-    if (
-      await confirm(`Discard the dead letters of ${name}?`, ['These events are never delivered.'], 'Discard them', {
-        danger: true,
-      })
-    ) {
+    const loss = () => [
+      `That is ${many(status?.dead ?? 0, 'dead letter')}, on all pages. These events are never delivered.`,
+    ];
+    if (await confirm(`Discard the dead letters of ${name}?`, loss, 'Discard them', { danger: true })) {
       await page.write(async () => {
         await exact('DELETE', `${subscriptionPath(name)}/dead`);
         return 'Discarded the dead letters.';

@@ -24,7 +24,7 @@ export function mount(root) {
   const [id, url, peer] = ['new-id', 'new-url', 'new-peer'].map(name =>
     h('input', { id: name, required: true, autocomplete: 'off', spellcheck: 'false' }),
   );
-  set(url, 'placeholder', 'http://127.0.0.1:8004');
+  set(url, 'placeholder', `${location.protocol}//127.0.0.1:8004`);
   set(peer, 'placeholder', '127.0.0.1:7004');
   const promote = h(
     'select',

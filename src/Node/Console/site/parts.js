@@ -1,11 +1,13 @@
 // What pages are made of: a heading, lists, buttons, and what is said of reads and writes.
 
 import { keepInAddress, query } from './address.js';
-import { NoAnswer, Refusal } from './api.js';
+import { isPassing, NoAnswer, Refusal } from './api.js';
 import { h, keyed, notice, set } from './dom.js';
-import { duration, number } from './format.js';
+import { duration, number, sentenceOf } from './format.js';
 import { asNotice, outcomeBox } from './notices.js';
 import { visible } from './shell.js';
+
+const RETRY_MS = 2000;
 
 /** A page's heading, a sentence on what it shows, and its main buttons. */
 export const head = (title, about, ...actions) =>
@@ -244,7 +246,7 @@ export const refusalNotice = failure =>
     ? notice(
         'warn',
         h('strong', {}, 'The outcome is unknown. '),
-        `${failure.message}. Check whether the change was applied before you retry.`,
+        `${sentenceOf(failure)} Check whether the change was applied before you retry.`,
       )
     : notice(
         'bad',
@@ -258,12 +260,14 @@ export const refusalNotice = failure =>
  * `end`.
  * Trouble with reading is said apart from the outcome of a write, and goes when a read succeeds. It is
  * brought into view unless the read was a repeat, which must not move the page under its reader.
+ * A read that fails for a passing reason is repeated.
  */
 export function lifetime() {
   const ending = new AbortController();
   const outcome = outcomeBox();
   const trouble = h('div', { 'aria-live': 'polite' });
-  let [reading, isActing, isRepeating, told] = [null, false, false, 0];
+  let [reading, isActing, isRepeating, told, retry] = [null, false, false, 0, 0];
+  ending.signal.addEventListener('abort', () => clearTimeout(retry));
   const warn = what => {
     if (trouble.textContent !== (what?.textContent ?? '')) {
       trouble.replaceChildren(...(what ? [what] : []));
@@ -280,6 +284,7 @@ export function lifetime() {
     /** Runs `work(signal)`, which may return a notice. A newer read ends the one before it. */
     async read(work) {
       reading?.abort();
+      clearTimeout(retry);
       const own = (reading = new AbortController());
       const signal = AbortSignal.any([ending.signal, own.signal]);
       const [toldBefore, isAskedFor] = [told, !isRepeating];
@@ -297,6 +302,9 @@ export function lifetime() {
           if (isAskedFor) {
             trouble.scrollIntoView({ block: 'nearest' });
           }
+          if (isPassing(failure)) {
+            retry = setTimeout(() => again(() => page.read(work)), RETRY_MS);
+          }
         }
       } finally {
         reading = reading === own ? null : reading;
@@ -310,9 +318,7 @@ export function lifetime() {
     repeat(show, period) {
       const timer = setInterval(() => {
         if (reading === null && !document.hidden) {
-          isRepeating = true;
-          show();
-          isRepeating = false;
+          again(show);
         }
       }, period);
       ending.signal.addEventListener('abort', () => clearInterval(timer));
@@ -320,6 +326,12 @@ export function lifetime() {
     },
   };
   return page;
+
+  function again(show) {
+    isRepeating = true;
+    show();
+    isRepeating = false;
+  }
 
   async function act(work, noticeOf) {
     if (isActing) {

@@ -29,6 +29,9 @@ const covers = ({ prefix, start, end }, key) => key.startsWith(prefix) || (key >
 export const mayWrite = (table, key) =>
   isEverywhere('write') || scopesFor('write').some(scope => scope.table === table && covers(scope, key));
 
+/** Whether the caller may write any row of a table. */
+export const mayWriteIn = table => isEverywhere('write') || scopesFor('write').some(scope => scope.table === table);
+
 export const mayRelease = lock => mayWrite(LOCKS, lock);
 
 /** Whether the caller can't read all rows. */

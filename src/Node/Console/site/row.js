@@ -1,23 +1,24 @@
 // One row: its value, changed only if it is still what was shown, and what came of that.
 
 import { lastQuery } from './address.js';
-import { get, newRowKey, readFreshOrLocal, rowPath, tablePath } from './api.js';
+import { get, newRowKey, readFreshOrLocal, rowPath, tablePath, unlessRefused } from './api.js';
 import { folderCrumbs, folderOf, linkOf, rowsLink } from './cells.js';
 import { copyFields } from './copies.js';
 import { readDefinition } from './definition.js';
-import { confirm } from './dialog.js';
+import { confirmDrop } from './dialog.js';
 import { command, field, h, notice, saveBlob } from './dom.js';
-import { TYPED_SINCE } from './drafts.js';
+import { savedNotice, TYPED_SINCE } from './drafts.js';
 import { editor, fitting } from './editor.js';
 import { expires } from './expiry.js';
 import { number } from './format.js';
 import { historyPanel } from './history.js';
 import { objectOf, pretty, treeOrNull } from './json.js';
-import { outcomeBox } from './notices.js';
-import { button, failureNotice, form, head, input, muted, named, staleNotice } from './parts.js';
+import { whileTrue } from './notices.js';
+import { button, failureNotice, form, head, input, lifetime, muted, named, staleNotice } from './parts.js';
 import { restoring } from './restoring.js';
-import { mayWrite } from './rights.js';
+import { mayWrite, mayWriteIn } from './rights.js';
 import { rowFacts } from './row-facts.js';
+import { confirmBringBack, confirmDelete, confirmNotJson } from './row-questions.js';
 import { conflictNotice, rowWriter } from './saving.js';
 import { raftctl } from './shell.js';
 import { readable, storedOf, textOf } from './stored.js';
@@ -28,15 +29,17 @@ export const title = 'Row';
 /** What was typed on while a row was created, for the page of that row. */
 let carried = null;
 
+/** What is known of a row from the response to its write, until it is read again. */
+const writtenRow = (tag, expiry = {}) => ({ tag, revision: tag?.replaceAll('"', ''), expiry });
+
 export function mount(root, { parts: [table = 'kv', ...names], query }) {
   // Links escape a key's slashes, but people who type an address do not.
   const key = names.length === 0 ? null : names.join('/');
-  const ending = new AbortController();
-  const { signal } = ending;
+  const page = lifetime();
+  const [{ signal }, [said]] = [page, page.said];
   const [isJson, isNew] = [table !== 'kv', key === null];
   const folder = folderOf(key ?? query.get('prefix') ?? '');
-  const isLocked = !isNew && !mayWrite(table, key);
-  const said = outcomeBox();
+  const isLocked = isNew ? !mayWriteIn(table) : !mayWrite(table, key);
   const facts = h('dl', { class: 'facts' });
   const type = input('content-type', {
     value: 'text/plain; charset=utf-8',
@@ -49,7 +52,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   const name = input('key', { value: key ?? folder, required: !isJson, oninput: checkKey });
   const code = editor('value', isJson ? 'Row, as JSON' : 'Value', weigh);
   const value = code.area;
-  value.readOnly = type.readOnly = isLocked;
+  name.readOnly = value.readOnly = type.readOnly = isLocked;
   const save = h('button', { type: 'submit', class: 'primary' }, isNew ? 'Create' : 'Save');
   const copies = copyFields(weigh, isNew);
   const past = isNew ? null : historyPanel(table, key, signal, !isLocked && bringBack);
@@ -68,20 +71,21 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     h(
       'div',
       { class: 'buttons' },
-      isLocked ? muted('Your token may not change this row.') : save,
+      isLocked ? muted(`Your token may not ${isNew ? `write to ${table}` : 'change this row'}.`) : save,
       !isNew && [button('Reload', reload), button('Download', download)],
       h('a', { class: 'button', href: backLink() }, 'Back to the rows'),
       !isNew && !isLocked && button('Delete', askToDelete, { class: 'danger apart' }),
     ),
   );
-  root.append(folderCrumbs(table, folder), head(isNew ? `New row of ${table}` : named(key)), said, facts, sheet);
+  const heading = head(isNew ? `New row of ${table}` : named(key));
+  root.append(folderCrumbs(table, folder), heading, ...page.said, facts, sheet);
 
-  // `base` is the row that the editor shows, which must still be there at a write; null for none.
-  let [base, shown, shownType, ends] = [null, '', type.value, '\n'];
+  // `base` is the row that the editor shows, which must still be there at a write.
+  // It is null if the node said that there is none, and undefined until the node has said anything.
+  let [base, shown, shownType, ends] = [isNew ? null : undefined, '', type.value, '\n'];
   // `sent` is what the form held when the last write began. A retry sends that again, whatever was typed since.
   let [isCopied, sent] = [false, null];
-  let loading = null;
-  const defined = define();
+  let [loading, defining] = [null, null];
   const write = rowWriter({
     table,
     isNew,
@@ -92,30 +96,40 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     changed,
     submit,
     reload,
-    isCopied: defined.then(() => isCopied),
+    isCopied: () => defined().then(() => isCopied),
     sending,
     key: () => sent.key,
-    expires: () => base !== null && expires(base.expiry),
+    expires: () => Boolean(base) && expires(base.expiry),
     takeTheirs: () => load(true),
   });
   if (isNew) {
     code.set(isJson ? '{}' : '');
     checkKey();
     settle();
+    page.read(defined);
   } else if (carried?.link === linkOf(table, key)) {
     code.set(carried.value);
+    base = writtenRow(carried.tag);
     tell(notice('good', h('strong', {}, 'Created'), `.${TYPED_SINCE}`));
     load(false, carried.tag, { ...typedNow(), value: carried.sent });
   } else {
     load(true);
   }
   carried = null;
-  const end = () => ending.abort();
-  end.isDirty = isChanged;
-  return end;
+  page.end.isDirty = isChanged;
+  return page.end;
+
+  /** The kind of the table decides how a row is written, so a read of it that failed is made again. */
+  function defined() {
+    defining ??= define().catch(failure => {
+      defining = null;
+      throw failure;
+    });
+    return defining;
+  }
 
   async function define() {
-    const found = isJson ? await get(`${tablePath(table)}?consistency=local`, { signal }).catch(() => ({})) : {};
+    const found = isJson ? await unlessRefused(get(`${tablePath(table)}?consistency=local`, { signal }), {}) : {};
     isCopied = copies.show(found.leaderless);
     if (isJson) {
       code.check = fitting(found.columns);
@@ -182,12 +196,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   }
 
   async function reload() {
-    if (
-      !isChanged() ||
-      (await confirm('Drop your changes?', ['The editor then shows the row as it is now.'], 'Drop them', {
-        danger: true,
-      }))
-    ) {
+    if (!isChanged() || (await confirmDrop('The editor then shows the row as it is now.'))) {
       await load(true);
     }
   }
@@ -196,19 +205,22 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
    * @param written the tag of this page's own write, if the read follows one
    * @param typed what the row may replace in the form
    */
-  async function load(clears, written = null, typed = typedNow()) {
-    loading?.abort();
-    loading = new AbortController();
-    const own = AbortSignal.any([signal, loading.signal]);
+  function load(clears, written = null, typed = typedNow()) {
+    const outdated = clears ? [...said.children] : [];
+    loading = page.read(own => read(own, outdated, written, typed));
+    return loading;
+  }
+
+  async function read(own, outdated, written, typed) {
     sheet.setAttribute('aria-busy', 'true');
     try {
+      await defined();
       const { answer, stale } = await readFreshOrLocal(rowPath(table, key), own);
       const found = await storedOf(answer, own);
-      await defined;
       await readColumns(own).catch(() => null);
       own.throwIfAborted();
       said.tell(
-        ...(clears ? [] : said.children),
+        ...[...said.children].filter(each => !outdated.includes(each)),
         ...[stale && staleNotice(answer, stale), found.hasConflicts && conflictNotice(table, key)].filter(Boolean),
       );
       // What was typed during the read stays, and is based on no row that its writer has not seen.
@@ -218,16 +230,16 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
         fill(typed);
       }
     } catch (failure) {
-      if (!own.aborted) {
-        const advice = isLocked ? '' : ' Saving creates it.';
-        base = null;
+      if (!own.aborted && !base?.raw) {
         facts.replaceChildren();
-        said.tell(
-          failure.problem?.code === 'absent'
-            ? notice('warn', h('strong', {}, 'There is no such row'), `. It may have been deleted.${advice}`)
-            : failureNotice(failure),
-        );
       }
+      if (own.aborted || failure.problem?.code !== 'absent') {
+        throw failure;
+      }
+      const advice = isLocked ? '' : ' Saving creates it.';
+      base = null;
+      facts.replaceChildren();
+      said.tell(notice('warn', h('strong', {}, 'There is no such row'), `. It may have been deleted.${advice}`));
     } finally {
       if (!own.aborted) {
         sheet.removeAttribute('aria-busy');
@@ -272,15 +284,7 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   }
 
   async function submit(seen) {
-    if (
-      !code.isSound() &&
-      (isJson ||
-        !(await confirm(
-          'Save it although it is not JSON?',
-          ['Programs that read this value as JSON will fail.'],
-          'Save it anyway',
-        )))
-    ) {
+    if (!code.isSound() && (isJson || !(await confirmNotJson()))) {
       return;
     }
     const text = ends === '\n' ? value.value : value.value.replaceAll('\n', ends);
@@ -291,21 +295,17 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
   }
 
   async function bringBack(old) {
+    if (base === undefined) {
+      return tellUnread();
+    }
     let restored;
     try {
       restored = restoring(old, base, await readColumns(signal));
     } catch (failure) {
       return tell(failureNotice(failure));
     }
-    const { raw, misfit, sentences } = restored;
-    const says = [
-      misfit
-        ? `It does not fit the table any more: ${misfit}. It opens in the editor, where you can correct and save it.`
-        : 'Its value is written as a new version, so the history loses nothing.',
-      ...sentences,
-      isChanged() && 'What you typed in the editor is dropped.',
-    ];
-    if (!(await confirm(`Bring back revision ${number(old.revision)}?`, says, misfit ? 'Edit it' : 'Bring it back'))) {
+    const { raw, misfit } = restored;
+    if (!(await confirmBringBack(old, restored, isChanged()))) {
       return;
     }
     if (misfit) {
@@ -323,24 +323,19 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     }
   }
 
+  function tellUnread() {
+    const refused = notice('warn', 'This page has not read the row yet. Reload it first.');
+    tell(whileTrue(refused, () => base !== null && !base?.raw));
+    said.review();
+  }
+
   async function askToDelete() {
-    await defined;
-    if (base === null) {
-      return tell(notice('warn', 'There is no row to delete.'));
-    }
-    if (
-      await confirm(
-        `Delete ${key}?`,
-        isCopied
-          ? [`The row is deleted from all replicas of ${table}. This table keeps no history.`]
-          : [
-              `The row is deleted from ${table} on all nodes, if it is still what is shown here (revision ${base.revision}).`,
-              'You can bring it back from its history until that is compacted.',
-            ],
-        'Delete the row',
-        { danger: true, run: isJson ? raftctl('row delete', table, key) : raftctl('delete', key) },
-      )
-    ) {
+    await loading;
+    if (base === undefined) {
+      tellUnread();
+    } else if (base === null) {
+      tell(notice('warn', 'There is no row to delete.'));
+    } else if (await confirmDelete(table, key, base, isCopied, isChanged())) {
       await write(null, base);
     }
   }
@@ -364,10 +359,11 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     } else if (isNew) {
       created(answer);
     } else {
+      base = writtenRow(answer.headers.get('ETag'), base?.expiry);
       settle(sent);
       const version = `${isCopied ? '' : `revision ${number(done.revision)}, `}version ${number(done.version)}`;
-      tell(notice('good', h('strong', {}, 'Saved'), ` as ${version}${where}.`, isChanged() && TYPED_SINCE));
-      await load(false, answer.headers.get('ETag'), sent);
+      tell(savedNotice(notice('good', h('strong', {}, 'Saved'), ` as ${version}${where}.`), sheet, isChanged));
+      await load(false, base.tag, sent);
     }
   }
 
@@ -386,8 +382,14 @@ export function mount(root, { parts: [table = 'kv', ...names], query }) {
     location.hash = link;
   }
 
-  function download() {
-    const value = new Blob([base?.raw ?? new Uint8Array()], { type: 'application/octet-stream' });
-    saveBlob(value, key.split('/').at(-1) || 'value');
+  async function download() {
+    await loading;
+    if (base === null) {
+      tell(notice('warn', 'There is no row to download.'));
+    } else if (base?.raw) {
+      saveBlob(new Blob([base.raw], { type: 'application/octet-stream' }), key.split('/').at(-1) || 'value');
+    } else {
+      tellUnread();
+    }
   }
 }

@@ -1,7 +1,7 @@
 // The rows of a table, folder by folder and page by page, in one picture.
 
 import { keepInAddress } from './address.js';
-import { exact, get, newKey, rowsPath } from './api.js';
+import { exact, get, newKey, rowsPath, unlessRefused } from './api.js';
 import { listTables, scopeLinks } from './catalog.js';
 import { folderCrumbs, folderOf, keyText, linkTo, rowsLink } from './cells.js';
 import { copiesPanel } from './copies.js';
@@ -75,6 +75,7 @@ export function mount(root, { parts: [stated], query }) {
   return page.end;
 
   function begin() {
+    page.tell();
     pages.reset();
     return ask();
   }
@@ -122,8 +123,6 @@ export function mount(root, { parts: [stated], query }) {
 
   /** A token that is limited to some rows may be refused each of these, and the rows show without them. */
   async function define(signal) {
-    const unlessRefused = (read, otherwise) =>
-      read.catch(failure => ([403, 404].includes(failure.status) ? otherwise : Promise.reject(failure)));
     if (definition === null) {
       await unlessRefused(offerTables(signal));
     }
@@ -365,6 +364,7 @@ export function mount(root, { parts: [stated], query }) {
       const { deleted } = await exact('DELETE', range, { headers: { 'Idempotency-Key': newKey() } });
       return `Deleted ${many(deleted, 'row')}.`;
     });
-    await begin();
+    pages.reset();
+    await ask();
   }
 }

@@ -6,7 +6,7 @@ import { confirm } from './dialog.js';
 import { difference } from './diff.js';
 import { h, notice } from './dom.js';
 import { expires, keeping } from './expiry.js';
-import { number, writtenAt } from './format.js';
+import { number, sentenceOf, writtenAt } from './format.js';
 import { button, hashOf, refusalNotice } from './parts.js';
 import { fetchRow, readable } from './stored.js';
 
@@ -42,11 +42,11 @@ export function rowWriter(view) {
     isBusy = true;
     view.sheet.setAttribute('aria-busy', 'true');
     try {
-      isCopied = await view.isCopied;
+      isCopied = await view.isCopied();
       await work();
     } catch (failure) {
       // The read before a write is the first to meet a key or a token that the node rejects.
-      const cause = failure.status < 500 ? `${failure.problem.title}: ` : 'The row can’t be read. ';
+      const cause = failure.status < 500 ? `${failure.problem.title}: ` : 'The row can’t be read: ';
       tell(
         notice('bad', h('p', {}, h('strong', {}, cause), `${failure.message}.`), h('p', {}, 'Nothing was changed.')),
       );
@@ -82,7 +82,7 @@ export function rowWriter(view) {
         return tell(overtaken(mine, seen, now));
       }
       const condition = seen ? { 'If-Match': seen.tag } : { 'If-None-Match': '*' };
-      Object.assign(headers, isCopied ? copies.headers(seen?.context, revision) : condition);
+      Object.assign(headers, isCopied ? copies.headers(seen?.context ?? now?.context, revision) : condition);
       if (mine === null) {
         return change('DELETE', path(), headers, null, seen);
       }
@@ -130,7 +130,7 @@ export function rowWriter(view) {
         'p',
         {},
         h('strong', {}, 'The outcome is unknown. '),
-        `${failure.message}. The write may have been applied, may be applied later, or may never be.`,
+        `${sentenceOf(failure)} The write may have been applied, may be applied later, or may never be.`,
       ),
       h(
         'p',

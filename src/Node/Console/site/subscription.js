@@ -2,16 +2,16 @@
 
 import { absent, exact, refusal, send, whole } from './api.js';
 import { confirm } from './dialog.js';
-import { field, h, notice, set } from './dom.js';
-import { draftOf, TYPED_SINCE } from './drafts.js';
+import { field, h, notice, set, setText } from './dom.js';
+import { draftOf, savedNotice } from './drafts.js';
 import { editor } from './editor.js';
-import { pretty, tree } from './json.js';
+import { plain, pretty, tree } from './json.js';
 import { deadLetters } from './letters.js';
 import { button, crumbs, form, head, input, lifetime } from './parts.js';
 import { mayManage, readScopes } from './rights.js';
+import { secretsBox } from './secrets.js';
 import { visible } from './shell.js';
 import { statusGrid, subscriptionPath } from './subscriptions.js';
-import { secretNotice } from './tokens.js';
 
 /** A new definition, for rows that the caller may read. */
 function example() {
@@ -19,17 +19,20 @@ function example() {
   return JSON.stringify({ table, prefix: prefix || undefined, on: ['insert', 'update', 'delete'] });
 }
 
+const definitionIn = text => text && tree(text).members.get('definition').text;
+
 export const title = 'Subscription';
 
 export function mount(root, { parts: [stated] }) {
   const name = stated || null;
   const page = lifetime();
-  const called = input('subscription-name', { required: true });
+  const secrets = secretsBox();
+  const called = input('subscription-name', { required: true, oninput: nameButton });
   const from = input('replay-from', { required: true, pattern: '\\s*([0-9]+|now)\\s*' });
   const code = editor('definition', 'Definition, as JSON');
   const status = statusGrid(page, show);
   const letters = name && deadLetters(name, page, show);
-  const submit = h('button', { type: 'submit', class: 'primary' }, name ? 'Save the definition' : 'Create');
+  const submit = h('button', { type: 'submit', class: 'primary' });
   const replayPanel = h(
     'section',
     { class: 'panel' },
@@ -58,10 +61,12 @@ export function mount(root, { parts: [stated] }) {
     crumbs(['Subscriptions', '#/subscriptions']),
     head(name ? visible(name) : 'New subscription'),
     ...page.said,
+    secrets,
   );
 
   // The subscription and the definition that the next save replaces.
   let [stored, base] = [name, null];
+  nameButton();
   if (name) {
     root.append(status, ...letters.elements, sheet, replayPanel);
     page.repeat(show, 2000);
@@ -72,26 +77,32 @@ export function mount(root, { parts: [stated] }) {
   const draft = draftOf(sheet);
   return page.end;
 
-  async function definitionOf(subscription, signal) {
+  function nameButton() {
+    setText(submit, (name ?? called.value.trim()) === stored ? 'Save the definition' : 'Create');
+  }
+
+  /** @returns the response as text, so that no digit is lost; null if there is no such subscription */
+  async function read(subscription, signal) {
     const answer = await send('GET', subscriptionPath(subscription), { signal }).catch(absent);
-    return answer && tree(await whole(answer, 'text', signal)).members.get('definition').text;
+    return answer && whole(answer, 'text', signal);
+  }
+
+  function fill(definition) {
+    base = definition;
+    code.set(pretty(base ?? ''));
   }
 
   function show() {
     return page.read(async signal => {
-      const found = await exact('GET', subscriptionPath(name), { signal }).catch(absent);
+      const text = await read(name, signal);
+      const [found, definition] = [text && plain(text), definitionIn(text)];
       status.show(found ? [found] : [], 'There is no such subscription.');
       code.area.readOnly = found !== null && !mayManage(found);
       [submit, replayPanel].forEach(each => set(each, 'hidden', code.area.readOnly));
-      await letters.load(found, signal);
-      if (found && base === null) {
-        const definition = await definitionOf(name, signal);
-        if (!draft.isChanged()) {
-          base = definition;
-          code.set(pretty(base ?? ''));
-          draft.settle();
-        }
+      if (found) {
+        draft.follow(definition, () => fill(definition));
       }
+      await letters.load(found, signal);
     });
   }
 
@@ -102,7 +113,7 @@ export function mount(root, { parts: [stated] }) {
     }
     await page.write(async () => {
       const [body, saved] = [code.area.value, draft.sending()];
-      const now = await definitionOf(subscription);
+      const now = definitionIn(await read(subscription));
       if (subscription !== stored && now !== null) {
         throw refusal('The name is taken', `there is a subscription ${subscription} already`);
       }
@@ -114,19 +125,23 @@ export function mount(root, { parts: [stated] }) {
             'div',
             { class: 'buttons' },
             button('Take theirs, drop mine', () => {
-              base = now;
-              code.set(pretty(base ?? ''));
+              fill(now);
               draft.settle();
               page.tell();
             }),
           ),
         );
       }
-      const { secret } = await exact('PUT', subscriptionPath(subscription), { body });
-      [stored, base] = [subscription, await definitionOf(subscription).catch(() => null)];
-      saved(() => name && base && code.set(pretty(base)));
-      const done = `${now ? 'Saved' : 'Created'} ${subscription}.${draft.isChanged() ? TYPED_SINCE : ''}`;
-      return secret ? secretNotice(`${done} This secret signs its webhooks.`, secret) : done;
+      const headers = { 'Content-Type': 'application/json' };
+      const text = await whole(await send('PUT', subscriptionPath(subscription), { body, headers }), 'text');
+      const { secret } = plain(text);
+      if (secret) {
+        secrets.show(subscription, `This secret signs the webhooks of ${subscription}.`, secret);
+      }
+      [stored, base] = [subscription, definitionIn(text)];
+      nameButton();
+      saved(() => name && fill(base));
+      return savedNotice(`${now ? 'Saved' : 'Created'} ${subscription}.`, sheet, draft.isChanged);
     });
     if (name) {
       await show();

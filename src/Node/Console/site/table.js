@@ -6,12 +6,13 @@ import { rowsLink } from './cells.js';
 import { columnsForm, textsOf } from './columns.js';
 import { confirm } from './dialog.js';
 import { field, h, notice, set } from './dom.js';
-import { draftOf, TYPED_SINCE } from './drafts.js';
+import { draftOf, savedNotice } from './drafts.js';
 import { many } from './format.js';
 import { indexesPanel } from './indexes.js';
 import { objectOf, tree } from './json.js';
 import { button, crumbs, form, head, input, lifetime, select } from './parts.js';
 import { may } from './rights.js';
+import { homesOf, limitOf, termOf } from './table-input.js';
 
 const KINDS = [
   ['leader', 'One leader', 'One order of writes, with transactions and history. Writes need a majority of the nodes.'],
@@ -25,33 +26,23 @@ const RULES = [
   ['merge', 'merge: column by column'],
   ['home', 'home: one site writes each row'],
 ];
-const UNITS = {
-  '': 1n,
-  b: 1n,
-  kb: 1000n,
-  mb: 1000n ** 2n,
-  gb: 1000n ** 3n,
-  tb: 1000n ** 4n,
-  kib: 1n << 10n,
-  mib: 1n << 20n,
-  gib: 1n << 30n,
-  tib: 1n << 40n,
-};
 
 export const title = 'Table';
 
 export function mount(root, { parts: [stated] }) {
   const name = stated || null;
   const page = lifetime();
-  const place = h('div', { class: 'stack' });
-  let [draft, shown] = [null, null];
+  const place = h('div');
+  const draft = draftOf(place);
+  // The panel of the indexes, what ends it, and the part of the definition that it was built for.
+  let [indexes, shown, indexed] = [null, null, null];
   root.append(
     crumbs(['Tables', '#/tables'], ...(name ? [[name, rowsLink(name)]] : [])),
     head(name ? `Definition of ${name}` : 'New table', !may('admin') && 'Only an administrator can define tables.'),
     ...page.said,
     place,
   );
-  load();
+  page.repeat(load, 2000);
   return page.end;
 
   /** Shows the stored definition, unless the form has changes by the time that it arrives. */
@@ -59,20 +50,28 @@ export function mount(root, { parts: [stated] }) {
     return page.read(async signal => {
       const answer = name && (await send('GET', tablePath(name), { signal }));
       const found = tree(answer ? await whole(answer, 'text', signal) : '{}');
-      const sites = await get('/v1/sites?wait=1s', { signal }).catch(() => ({ items: [] }));
+      // Without a leader the form does without the sites' names, until a later read has them.
+      const sites = (may('admin') && (await get('/v1/sites?wait=1s', { signal }).catch(() => null))) || { items: [] };
       signal.throwIfAborted();
-      shown?.abort();
-      shown = new AbortController();
-      const indexes = place.querySelector('#indexes');
-      indexes?.remove();
-      if (!draft?.isChanged()) {
-        place.replaceChildren(formOf(found, answer?.headers.get('ETag'), sites));
-      }
-      const definition = JSON.parse(found.text);
-      if (definition.columns?.length > 0 && !definition.leaderless) {
-        place.append(indexesPanel(definition, AbortSignal.any([page.signal, shown.signal]), indexes));
-      }
+      const tag = answer?.headers.get('ETag');
+      const version = JSON.stringify([tag, sites.name, sites.items.map(site => site.name)]);
+      draft.follow(version, () => place.replaceChildren(formOf(found, tag, sites)));
+      showIndexes(JSON.parse(found.text));
     });
+  }
+
+  function showIndexes(definition) {
+    const basis = JSON.stringify([definition.columns, definition.sites, definition.leaderless]);
+    if (basis === indexed) {
+      return;
+    }
+    shown?.abort();
+    indexes?.remove();
+    [shown, indexed] = [new AbortController(), basis];
+    if (definition.columns?.length > 0 && !definition.leaderless) {
+      indexes = indexesPanel(definition, AbortSignal.any([page.signal, shown.signal]), indexes);
+      place.after(indexes);
+    }
   }
 
   function formOf(found, tag, sites) {
@@ -207,7 +206,6 @@ export function mount(root, { parts: [stated] }) {
     if (!may('admin')) {
       [...sheet.elements].forEach(each => set(each, each.localName === 'button' ? 'hidden' : 'disabled', true));
     }
-    draft = draftOf(sheet);
     return sheet;
 
     function baseOn(node) {
@@ -342,56 +340,8 @@ export function mount(root, { parts: [stated] }) {
           location.hash = rowsLink(table);
           return null;
         }
-        return `Saved the definition of ${table}.${draft.isChanged() ? TYPED_SINCE : ''}`;
+        return savedNotice(`Saved the definition of ${table}.`, place, draft.isChanged);
       });
     }
   }
-}
-
-/** A count, or a word or a time; undefined for nothing. */
-function termOf(text) {
-  const term = text.trim();
-  if (term === '') {
-    return undefined;
-  }
-  if (/^\d+$/.test(term)) {
-    return String(BigInt(term));
-  }
-  // A time keeps its letter case: whoever writes 1M does not mean a minute.
-  return JSON.stringify(/\d/.test(term) ? term : term.toLowerCase());
-}
-
-function limitOf(text, isSize) {
-  if (text.trim() === '') {
-    return undefined;
-  }
-  const [, digits, fraction = '', unit] =
-    text
-      .toLowerCase()
-      .replaceAll(/,(?=\d{3}\b)/g, '')
-      .match(/^\s*(\d+)(?:\.(\d+))?\s*([a-z]*)\s*$/) ?? [];
-  // Without a unit, 1.000 may be a thousand.
-  const isAmbiguous = fraction !== '' && !(UNITS[unit] > 1n);
-  if (digits === undefined || isAmbiguous || (isSize ? !Object.hasOwn(UNITS, unit) : unit !== '')) {
-    throw refusal(
-      'Invalid quota',
-      `${text} is not an integer${isSize ? ', with or without a unit such as KiB, MiB or GiB' : ''}`,
-    );
-  }
-  return String((BigInt(digits + fraction) * UNITS[unit]) / 10n ** BigInt(fraction.length));
-}
-
-function homesOf(text) {
-  return objectOf(
-    text
-      .split('\n')
-      .filter(line => line.trim() !== '')
-      .map(line => {
-        const at = line.lastIndexOf('=');
-        if (at < 0) {
-          throw refusal('Invalid home', `write prefix=site, not ${line}`);
-        }
-        return [line.slice(0, at).trim(), JSON.stringify(line.slice(at + 1).trim())];
-      }),
-  );
 }

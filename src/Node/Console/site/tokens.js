@@ -2,13 +2,14 @@
 
 import { absent, exact, get, newKey, pathOf } from './api.js';
 import { listTables } from './catalog.js';
-import { confirm } from './dialog.js';
-import { field, h, notice } from './dom.js';
+import { confirm, confirmDrop } from './dialog.js';
+import { field, h } from './dom.js';
 import { draftOf, TYPED_SINCE } from './drafts.js';
 import { moment } from './format.js';
 import { limitInputs, limitsOf, usagePanel } from './limits.js';
 import { action, badge, button, form, grid, head, input, lifetime, muted, named, select } from './parts.js';
 import { scopeOf } from './rights.js';
+import { secretsBox } from './secrets.js';
 import { raftctl, visible } from './shell.js';
 import { shown } from './token.js';
 
@@ -26,6 +27,7 @@ export const title = 'Tokens';
 
 export function mount(root) {
   const page = lifetime();
+  const secrets = secretsBox();
   const name = input('token-name', { required: true });
   const ttl = input('token-ttl', { placeholder: 'never' });
   const rights = h('span', {}, ROLES.read);
@@ -93,6 +95,7 @@ export function mount(root) {
   root.append(
     head(title, 'Who may do what. Nodes require tokens once they have a file of administrators’ tokens.'),
     ...page.said,
+    secrets,
     list,
     limitsPanel,
     usage.element,
@@ -122,13 +125,21 @@ export function mount(root) {
   function show() {
     return page.read(async signal => {
       list.show((await exact('GET', '/v1/tokens', { signal })).items, 'There is no token yet.');
+      const open = !limitsPanel.hidden && list.items.find(token => token.name === edited);
+      if (open) {
+        limitsDraft.follow(JSON.stringify(open.limits ?? {}), () => rates.fill(open.limits));
+      }
       usage.show((await get('/v1/node/callers', { signal })).items);
     });
   }
 
   function editLimits(called) {
-    return page.write(async () => {
-      rates.fill((await get(pathOf('/v1/tokens', called))).limits);
+    return page.fetch(async () => {
+      const { limits } = await get(pathOf('/v1/tokens', called));
+      if (limitsDraft.isChanged() && !(await confirmDrop(`The form then shows the limits of ${called}.`))) {
+        return;
+      }
+      rates.fill(limits);
       limitsDraft.settle();
       edited = called;
       limitsTitle.textContent = `Limits of ${visible(called)} on each node`;
@@ -180,14 +191,12 @@ export function mount(root) {
       const { token } = await exact('PUT', path, { body });
       saved(() => name.form.reset());
       describeRole();
-      const made = secretNotice(`This is the token ${called}.`, token);
-      for (const table of missing) {
-        const text = `There is no table ${table} yet. For keys of kv that begin so, limit a token to kv/${table}.`;
-        made.append(h('p', {}, visible(text)));
-      }
-      return made;
+      secrets.show(called, `This is the token ${called}.`, token);
+      const notes = [...missing].map(
+        table => ` There is no table ${table} yet. For keys of kv that begin so, limit a token to kv/${table}.`,
+      );
+      return `Made the token ${called}.${notes.join('')}`;
     });
-    page.said[0].querySelector('input')?.focus();
     await show();
   }
 
@@ -202,6 +211,7 @@ export function mount(root) {
     ) {
       await page.write(async () => {
         await exact('DELETE', pathOf('/v1/tokens', called), { headers: { 'Idempotency-Key': newKey() } });
+        secrets.drop(called);
         return `Revoked ${called}.`;
       });
       await show();
@@ -214,31 +224,4 @@ function endOf({ expires }) {
     return muted('never');
   }
   return [moment(expires), ' ', new Date(expires) < new Date() && badge('expired', 'bad')];
-}
-
-/** A secret to copy. */
-export function secretNotice(sentence, secret) {
-  const box = input('secret', {
-    value: secret,
-    readonly: true,
-    class: 'key',
-    'aria-label': 'The secret',
-    onfocus: () => box.select(),
-  });
-  // Browsers have the clipboard only for https and this machine.
-  const copy =
-    navigator.clipboard &&
-    button('Copy', () =>
-      navigator.clipboard.writeText(secret).then(
-        () => {
-          copy.textContent = 'Copied';
-        },
-        () => box.focus(),
-      ),
-    );
-  return notice(
-    'good',
-    h('p', {}, h('strong', {}, `${visible(sentence)} `), 'Copy it now: it is not shown again.'),
-    h('div', { class: 'below' }, box, copy),
-  );
 }
