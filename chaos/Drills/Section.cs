@@ -29,7 +29,7 @@ internal sealed partial record Section(string Name, string Text)
             .ElementAtOrDefault(skip)
         ?? throw new DrillException($"{Name} has no command '{start} …'");
 
-    private string Prose => Spaces().Replace(Block().Replace(Text, ""), " ");
+    private string Prose => Spaces().Replace(AnyBlock().Replace(Text, ""), " ");
 
     /// <summary>Reads the sections of a page.</summary>
     /// <param name="root">The source tree.</param>
@@ -67,6 +67,9 @@ internal sealed partial record Section(string Name, string Text)
 
     [GeneratedRegex(@"^```sh(?<mark>[^\n]*)\n(?<code>.*?)^```", RegexOptions.Singleline | RegexOptions.Multiline)]
     private static partial Regex Block();
+
+    [GeneratedRegex("^```.*?^```", RegexOptions.Singleline | RegexOptions.Multiline)]
+    private static partial Regex AnyBlock();
 
     [GeneratedRegex(@"(?: *\\|(?<=&&|\|))\n *")]
     private static partial Regex Continuation();
