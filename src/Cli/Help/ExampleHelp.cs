@@ -79,8 +79,8 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
         return ExitCodes.Ok;
     }
 
-    private string Indented(string heading, IReadOnlyList<string> lines) =>
-        lines.Count == 0 ? "" : string.Join(output.NewLine + "  ", lines.Prepend(heading));
+    private string Indented(string heading, string[] lines) =>
+        lines.Length == 0 ? "" : string.Join(output.NewLine + "  ", lines.Prepend(heading));
 
     /// <summary>
     /// Names the global options without explaining them. Programs that collect a command's options from its help find
